@@ -60,6 +60,37 @@ void reject_empty_values(CLI::App& app) {
     reject_empty_values(*command);
 }
 
+/// A word for an option's value, instead of CLI11's notation, such as `UINT:UINT in [1 - 256]`.
+std::string placeholder_for(CLI::Option& option) {
+  const auto notation = option.get_type_name();
+  const auto type = notation.substr(0, notation.find(':'));
+  if (const auto choices = notation.find(":{"); choices != notation.npos) {
+    auto text = notation.substr(choices + 2, notation.find('}') - choices - 2);
+    std::ranges::replace(text, ',', '|');
+    return text;
+  }
+  if (notation.find(":SECONDS") != notation.npos)
+    return "SECONDS";
+  return type == "UINT" || type == "INT" ? "N" : type == "FLOAT" ? "NUMBER" : type;
+}
+
+void use_plain_placeholders(CLI::App& app) {
+  for (auto* option : app.get_options()) {
+    if (option->get_items_expected_max() == 0 || !option->get_option_text().empty())
+      continue;
+    auto text = placeholder_for(*option);
+    if (option->get_expected_max() > 1 && !text.ends_with("..."))
+      text += option->get_delimiter() == ',' ? ",..." : " ...";
+    if (const auto usual = option->get_default_str(); !usual.empty())
+      text += fmt::format(" (default: {})", usual);
+    if (!option->get_envname().empty())
+      text += fmt::format(" (or ${})", option->get_envname());
+    option->option_text(text + (option->get_required() ? " (required)" : ""));
+  }
+  for (auto* command : app.get_subcommands({}))
+    use_plain_placeholders(*command);
+}
+
 /// CLI11 2.4 silently drops an environment variable that fails validation. Throws that validation error.
 void reject_dropped_variables(CLI::App& app) {
   for (auto* option : app.get_options()) {
@@ -99,6 +130,7 @@ bool parse_command_line(CLI::App& app, int argc, char** argv) {
     reject_dropped_variables(app);
     return true;
   } catch (const CLI::Success& help) {
+    use_plain_placeholders(app);
     app.exit(help);
     return false;
   } catch (const CLI::ConfigError& error) { // its message lacks the file name
@@ -288,7 +320,7 @@ CLI::Validator seconds_validator(double min, double max) {
                ? std::string()
                : fmt::format("must be a number of seconds from {} to {}", min, max);
   };
-  return {check, "", "seconds"};
+  return {check, "SECONDS", "seconds"};
 }
 
 CLI::Validator uint64_validator() { return {validate_uint64, "", "whole number"}; }

@@ -10,6 +10,8 @@ add_subdirectory(processes)
 
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/sim/runs/executed_lines.py line_tracer.cpp
   HEADER app/sim/runs/executed_lines.hpp NAMESPACE troupe::sim FUNCTION line_tracer)
+troupe_embed_text(${PROJECT_SOURCE_DIR}/app/sim/diagnosis/page.css diagnosis_style.cpp
+  HEADER app/sim/diagnosis/report.hpp NAMESPACE troupe::sim FUNCTION diagnosis_style)
 troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES
     commands/chaos.cpp
@@ -17,10 +19,14 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     commands/process_session.cpp
     commands/runner.cpp
     commands/drill_command.cpp
+    diagnosis/diagnoser.cpp
+    diagnosis/experiments.cpp
+    diagnosis/page.cpp
+    diagnosis/report.cpp
+    diagnosis/text.cpp
     options.cpp
     program.cpp
     reports/chaos_report.cpp
-    reports/diagnosis_report.cpp
     reports/distribution.cpp
     reports/failure_report.cpp
     reports/finding_report.cpp
@@ -38,6 +44,7 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     runs/run_result.cpp
     runs/run_tracer.cpp
     system/stop_signal.cpp
+    ${CMAKE_CURRENT_BINARY_DIR}/diagnosis_style.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/line_tracer.cpp
   PUBLIC troupe_testkit troupe_diagnosis troupe_command_line
   PRIVATE troupe_processes troupe_rapidjson troupe_drills troupe_web Threads::Threads)

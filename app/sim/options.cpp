@@ -106,7 +106,8 @@ course::scenario load_scenario(const std::string& name_or_path, std::string_view
 
 void add_replica_options(CLI::App& app, options& opts) {
   app.add_option("--replica", opts.replica_argument,
-                 "Run processes of this executable, such as your own replica");
+                 "Run processes of this executable, such as your own replica")
+      ->type_name("PROGRAM");
   app.add_option("--transport", opts.transport,
                  "datagram (UDP), stream or seqpacket (Unix sockets), or maelstrom (a lin-kv node, on "
                  "standard input and output). The replica's file name does not tell which; diagnose finds it")
@@ -115,6 +116,7 @@ void add_replica_options(CLI::App& app, options& opts) {
   app.add_option("--protocol", opts.protocol_argument,
                  "A file that says which of the replica's messages are which of Raft's, where Troupe is "
                  "wrong or unsure")
+      ->type_name("FILE")
       ->needs("--replica");
   app.add_option_function<double>(
          "--shrink-time",
@@ -173,6 +175,7 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   bool real = false;
   bool on_virtual_time = false;
   app.footer("Built-in scenarios: " + CLI::detail::join(course::builtin_scenario_names(), ", ") +
+             "\nExample: troupe-sim --replica ./3700kvstore simple-1 crash-1"
              "\nFor chaos runs of servers, see troupe-server-tools."
              "\nExit status: 0 if all runs passed, 1 if one did not, 2 for bad input, 130 if interrupted.");
   app.add_option("scenario", result.scenarios, "Scenario file, built-in name or `all` (the default)");
@@ -197,9 +200,11 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
                "Print events and the replicas' output, and list every lost request and duplicate reply");
   app.add_option("--trace", result.trace,
                  "Write a message trace of a single run, for troupe-trace. For processes, it has their "
-                 "messages and output; with --real, each troupe-replica also writes FILE.ID");
-  app.add_option("--html", result.html, "Write an HTML report of a single run");
-  app.add_option("--json", result.json, "Write a JSON report to this file; - for standard output");
+                 "messages and output; with --real, each troupe-replica also writes FILE.ID")
+      ->type_name("FILE");
+  app.add_option("--html", result.html, "Write an HTML report of a single run")->type_name("FILE");
+  app.add_option("--json", result.json, "Write a JSON report to this file; - for standard output")
+      ->type_name("FILE");
   if (!app::parse_default_command(app, argc, argv))
     return std::nullopt;
   result.scenarios = expand(result.scenarios.empty() ? std::vector<std::string>{"all"} : result.scenarios);

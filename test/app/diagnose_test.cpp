@@ -1,4 +1,5 @@
-// Tests `troupe-sim diagnose` with the planted bugs and the legal variants of replicas/variant.py.
+// Tests `troupe-sim diagnose` with the planted bugs and the legal variants of replicas/variant.py. This is a
+// sample: `scripts/bench diagnosis` runs them all.
 
 #include "test/app/sim_support.hpp"
 #include "test/support/sanitizers.hpp"
@@ -13,8 +14,7 @@ namespace {
 using names = std::set<std::string>;
 
 const std::string hard_runs =
-    "survey,rival-candidates,late-append,early-read,conflicting-follower,deposed-leader,"
-    "late-votes,overtaken-candidate,long-old-log";
+    "survey,calibration,late-append,conflicting-follower,long-tail,hollow-majority,old-heartbeats,shuffle";
 
 sim_result diagnose(const temp_directory& dir, const std::string& replica,
                     std::vector<std::string> arguments) {
@@ -30,24 +30,37 @@ names rules_in(const sim_result& result, std::string_view kind) {
   return rules;
 }
 
-/// The bug must be found with and without telling names, and no other violation.
+/// The rule must be found, and no other violation, unless that is marked as its effect. The names in the
+/// replica's messages mean nothing.
 void check_planted(const std::string& bug, const std::string& run, const std::string& rule) {
-  for (const auto& variant : {bug, bug + "+renamed"}) {
-    const temp_directory dir;
-    const auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", run});
-    CAPTURE(result.out);
-    const bool is_advice = rules_in(result, "advice").contains(rule);
-    CHECK(rules_in(result, "violation") == (is_advice ? names() : names{rule}));
-    CHECK((is_advice || result.status == 1));
-  }
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", bug + "+renamed"), {"--only", run});
+  CAPTURE(result.out);
+  const bool is_advice = rules_in(result, "advice").contains(rule);
+  names causes;
+  for (const auto& finding : result.report["findings"].GetArray())
+    if (finding["kind"] == "violation" && finding["may_follow_from"].Empty())
+      causes.insert(finding["rule"].GetString());
+  CHECK(causes == (is_advice ? names() : names{rule}));
+  CHECK((is_advice || result.status == 1));
 }
 
 void check_planted(const std::string& rule, const std::string& run) { check_planted(rule, run, rule); }
+
+/// The output as one line.
+std::string words_of(const sim_result& result) {
+  std::string text;
+  std::istringstream words(result.out);
+  for (std::string word; words >> word;)
+    text += word + ' ';
+  return text;
+}
 
 sim_result check_innocent(const std::string& variant) {
   const temp_directory dir;
   auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", hard_runs});
   CHECK_MESSAGE(result.status == 0, result.out);
+  CHECK_MESSAGE(!rules_in(result, "advice").contains("no-campaign"), result.out);
   return result;
 }
 
@@ -68,7 +81,41 @@ TEST_CASE("diagnose finds fails-while-leaderless") { check_planted("fails-while-
 TEST_CASE("diagnose finds stale-redirects") { check_planted("stale-redirects", "crash-4"); }
 TEST_CASE("diagnose finds election-churn") { check_planted("election-churn", "advanced-3"); }
 TEST_CASE("diagnose finds slow-repair") { check_planted("slow-repair", "partition-4"); }
-TEST_CASE("diagnose finds needless-messages") { check_planted("needless-messages", "crash-4"); }
+TEST_CASE("diagnose finds needless-messages") {
+  check_planted("many-heartbeats", "crash-4", "needless-messages");
+}
+TEST_CASE("diagnose finds accepted-mismatch") {
+  check_planted("ignores-prev-term", "mismatched-append,mismatched-append-2", "accepted-mismatch");
+}
+TEST_CASE("diagnose finds kept-conflict") { check_planted("keeps-tail", "long-tail", "kept-conflict"); }
+TEST_CASE("diagnose finds dropped-entry") {
+  check_planted("always-cuts", "overtaken-append", "dropped-entry");
+}
+TEST_CASE("diagnose finds ack-beyond-append") {
+  check_planted("acks-own-length", "hollow-majority,hollow-majority-2", "ack-beyond-append");
+}
+TEST_CASE("diagnose finds old-term-commit") {
+  check_planted("commits-old-terms", "inherited-entry", "old-term-commit");
+}
+TEST_CASE("diagnose finds no-campaign") {
+  check_planted("old-heartbeat-resets", "old-heartbeats", "no-campaign");
+}
+
+TEST_CASE("diagnose finds both stale reads in a replica that blocks in recvfrom") {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", "local-reads+blocking"),
+                               {"--only", "early-read,sudden-successor,sudden-successor-2"});
+  CHECK(rules_in(result, "violation") == names{"read-before-commit", "read-by-deposed-leader"});
+}
+
+TEST_CASE("a script that does not reach its situation is reported, and proves nothing") {
+  const temp_directory dir;
+  const auto result =
+      diagnose(dir, link_replica(dir, "variant.py", "never-commits"), {"--only", "early-read"});
+  CHECK(result.report["not_reached"].HasMember("early-read"));
+  CHECK(result.report["not_exercised"].HasMember("read-before-commit"));
+}
+
 TEST_CASE("diagnose finds a vote that is forgotten at a heartbeat") {
   check_planted("forgets-vote", "late-rival", "double-vote");
 }
@@ -100,6 +147,10 @@ TEST_CASE("diagnose accepts pre-votes that differ only in a number") { check_inn
 TEST_CASE("diagnose accepts refusals that look like consent") {
   check_innocent("names-its-choice+two-flags");
 }
+TEST_CASE("diagnose accepts one type of reply for votes and appends") {
+  check_innocent("one-reply-type+snapshots");
+}
+TEST_CASE("diagnose accepts messages that have every field") { check_innocent("all-fields+cuts-on-refusal"); }
 TEST_CASE("diagnose accepts late acknowledgements") { check_innocent("late-acks"); }
 TEST_CASE("diagnose accepts another index base, and a fixed first leader") {
   check_innocent("zero-based+fixed-first-leader");
@@ -120,7 +171,9 @@ TEST_CASE("diagnose exercises every rule on troupe-replica, with each transport,
     CAPTURE(result.out);
     CHECK(result.status == 0);
     CHECK(result.report["not_checked"].ObjectEmpty());
-    CHECK(result.report["not_exercised"].ObjectEmpty());
+    // It sends a no-op with the entries that it has inherited, and forwards no put.
+    for (const auto& rule : result.report["not_exercised"].GetObject())
+      CHECK(names{"old-term-commit", "applied-twice"}.contains(rule.name.GetString()));
   }
 }
 
@@ -130,7 +183,7 @@ TEST_CASE("a finding shows the faulty line, and has a page and a command that re
       diagnose(dir, TROUPE_TEST_DIR "/../docs/examples/flaky/replica.py", {"--only", "long-old-log"});
   CAPTURE(result.out);
   CHECK(contains(result.out, "index = stored[self.majority]"));
-  CHECK(contains(result.out, "Not exercised: read-before-commit"));
+  CHECK(result.report["not_exercised"].HasMember("read-before-commit"));
   const auto& finding = result.report["findings"][0];
   CHECK(file_contents(dir / finding["page"].GetString()).starts_with("<!"));
   CHECK(run_printed(dir, finding["replay"].GetString()).out == result.out);
@@ -173,11 +226,13 @@ TEST_CASE("an interrupted diagnosis prints what it has") {
   const temp_directory dir;
   simulator run(dir, {"diagnose", "--replica", link_replica(dir, "variant.py", "double-vote"), "--seed", "1",
                       "--jobs", "1"});
-  REQUIRE(eventually([&] { return contains(run.err(), "1 finding so far"); }));
+  REQUIRE(eventually([&] { return contains(run.err(), "found double-vote"); }));
   run.signal(SIGINT);
   const auto result = run.finish();
   CHECK(result.status == 130);
-  CHECK(contains(result.out, "Violation: double-vote"));
+  CHECK(contains(result.out, ". double-vote"));
+  CHECK(contains(file_contents(dir / "troupe-failures/index.html"), "double-vote"));
+  CHECK(std::distance(std::filesystem::directory_iterator(dir / "troupe-failures"), {}) == 2); // no timeline
   CHECK(contains(result.out, "Interrupted."));
 }
 
@@ -196,7 +251,7 @@ TEST_CASE("a bad tier and a missed rate get their causes") {
   };
   const auto failing = run("fails-while-leaderless", "partition-4");
   CHECK(contains(failing.out, "Tier 3 for failures"));
-  CHECK(contains(failing.out, "replied `fail` while"));
+  CHECK(contains(words_of(failing), "replied `fail` while"));
   const auto leaderless = run("votes-ignored", "simple-1");
   CHECK(contains(leaderless.out, "Too few answers"));
   CHECK(contains(leaderless.out, "The cause is votes-ignored"));
@@ -211,22 +266,147 @@ TEST_CASE("only the sender of appends is called a leader, whatever the field `le
 
 TEST_CASE("diagnose does not acquit a replica whose failures no rule explains") {
   const temp_directory dir;
-  const auto verdict_of = [&](const std::string& bug) {
-    const auto result = diagnose(dir, link_replica(dir, "variant.py", bug), {"--only", "survey"});
-    REQUIRE_MESSAGE(rules_in(result, "violation").empty(), result.out);
-    CHECK_FALSE(contains(result.out, "No violation was found."));
-    CHECK(contains(result.out, "--shrink"));
-    return result.out;
+  const auto result =
+      diagnose(dir, link_replica(dir, "variant.py", "garbles-values"), {"--only", "overtaken-append"});
+  CAPTURE(result.out);
+  CHECK(rules_in(result, "violation").empty());
+  CHECK(result.status == 1);
+  CHECK_FALSE(contains(words_of(result), "No violation was found."));
+  for (const auto* part : {"Failures that no rule explains", "--shrink", "later appends overtake them"})
+    CHECK(contains(result.out, part));
+}
+
+TEST_CASE("each distinct crash is a finding, and they come first") {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", "two-crashes+double-vote"),
+                               {"--only", "calibration,simple-1,rival-candidates"});
+  CAPTURE(result.out);
+  const auto& findings = result.report["findings"];
+  REQUIRE(findings.Size() >= 3);
+  CHECK(contains(findings[0]["summary"].GetString(), "ZeroDivisionError"));
+  CHECK(findings[0]["fails"].Size() == 1);
+  CHECK(contains(findings[1]["summary"].GetString(), "KeyError"));
+}
+
+TEST_CASE("an exception that ends only a thread is a crash too") {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", "thread-crash"), {"--only", "survey"});
+  CHECK(result.status == 1);
+  CHECK_MESSAGE(contains(words_of(result), "ended with IndexError"), result.out);
+}
+
+TEST_CASE("the summary is short, and names the line that clears a winner's vote") {
+  const temp_directory dir;
+  const auto source = run_process(dir, {TROUPE_TEST_DIR "/app/replicas/variant.py",
+                                        "winner-clears-vote+keeps-tail+local-reads+old-heartbeat-resets"})
+                          .out;
+  std::filesystem::permissions(dir.write("mine", "#!/usr/bin/python3" + source.substr(source.find('\n'))),
+                               std::filesystem::perms::owner_all);
+  const auto result = diagnose(dir, "./mine", {});
+  CAPTURE(result.out);
+  CHECK(
+      contains(result.out,
+               "double-vote at mine:" +
+                   std::to_string(1 + std::ranges::count(
+                                          source.substr(0, source.find("; self.voted_for = None")), '\n'))));
+  CHECK(std::ranges::count(result.out, '\n') <= 70);
+  std::istringstream lines(result.out);
+  for (std::string line; std::getline(lines, line);)
+    CHECK(line.size() <= 100);
+  CHECK(contains(result.out, "Send those at once"));
+  CHECK(contains(result.out, "Not exercised"));
+}
+
+TEST_CASE("a run has one page, and the next diagnosis removes only that") {
+  const temp_directory dir;
+  const auto first = diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4"});
+  REQUIRE(first.report["findings"].Size() == 2);
+  const std::string page = first.report["findings"][0]["page"].GetString();
+  CHECK(page == first.report["findings"][1]["page"].GetString());
+  const auto other = dir.write("troupe-failures/crash-4-1.html", "of an ordinary run");
+  diagnose(dir, "/bin/false", {});
+  CHECK_FALSE(contains(file_contents(dir / "troupe-failures/index.html"), "stale-redirects"));
+  CHECK_FALSE(std::filesystem::exists(dir / page));
+  CHECK(std::filesystem::exists(other));
+}
+
+TEST_CASE("an unfinished replica is told what works, and what comes next") {
+  const temp_directory dir;
+  const auto starter = diagnose(dir, link_replica(dir, "variant.py", "starter-code"), {});
+  CHECK(starter.status == 1);
+  CHECK_MESSAGE(contains(starter.out, "What works: starting.\n"), starter.out);
+  CHECK(contains(starter.out, "Next: After a random timeout"));
+  const auto elections = diagnose(dir, link_replica(dir, "variant.py", "only-elections"), {});
+  CHECK_MESSAGE(contains(elections.out, "requests for votes, votes, a leader's heartbeats.\n"),
+                elections.out);
+}
+
+TEST_CASE("a diagnosis that reaches its time limit has a report, and does not pass") {
+  const temp_directory dir;
+  const auto result =
+      diagnose(dir, link_replica(dir, "variant.py", "correct"), {"--time-limit", "0.5", "--jobs", "1"});
+  CHECK(result.status == 2);
+  CHECK_FALSE(result.report["complete"].GetBool());
+  CHECK(contains(file_contents(dir / "troupe-failures/index.html"), "time limit"));
+}
+
+TEST_CASE("the trace has the terms that the rules have read") {
+  const temp_directory dir;
+  simulate(dir,
+           {"--replica", link_replica(dir, "variant.py", "renamed"), "crash-4", "--seed", "1", "--trace",
+            "t.jsonl", "--protocol", dir.write("p.json", R"({"append": [{"type": "z", "term": "j"}]})")});
+  const auto trace = file_contents(dir / "t.jsonl");
+  CHECK(contains(trace, R"("term":1,"role":"append")"));
+  CHECK_FALSE(contains(trace, R"(","role":"append")"));
+}
+
+TEST_CASE("a message that the transport has cut, or that never left a buffer, is explained") {
+  const temp_directory dir;
+  const auto run = [&](const std::string& transport, const std::string& code) {
+    std::filesystem::permissions(dir.write(transport, "#!/usr/bin/python3\nimport json, socket, sys, time\n" +
+                                                          code + "\ntime.sleep(99)\n"),
+                                 std::filesystem::perms::owner_all);
+    return diagnose(dir, "./" + transport, {"--transport", transport}).out;
   };
-  CHECK(contains(verdict_of("keeps-first-value"), "still has a bug"));
-  CHECK(contains(verdict_of("never-commits"), "still fails"));
+  CHECK(contains(run("seqpacket",
+                     "s = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET); s.connect(sys.argv[1])\n"
+                     "s.send(json.dumps({'log': 'x' * 20000}).encode())"),
+                 "cuts a message at 16,384 bytes"));
+  CHECK(contains(run("maelstrom", "print(input(), end='', flush=True)"),
+                 "must end with a newline, and be flushed"));
+}
+
+TEST_CASE("the help has an example, plain placeholders, and only this program's faults") {
+  const temp_directory dir;
+  for (const auto* command : {"chaos", "diagnose", "drill"}) {
+    const auto help = simulator(dir, {command, "--help"}).finish().out;
+    CHECK(contains(help, std::string("Example: troupe-sim ") + command));
+    CHECK_FALSE(contains(help, "UINT"));
+    CHECK_FALSE(contains(help, "clock-jump"));
+  }
+}
+
+TEST_CASE("the example for Gradescope turns a diagnosis into feedback, without scores") {
+  const temp_directory dir;
+  const auto grade = [&] {
+    run_printed(dir, "AUTOGRADER=$PWD " TROUPE_TEST_DIR
+                     "/../docs/examples/gradescope/run_autograder --seed 1 --only long-old-log");
+    return file_contents(dir / "results/results.json");
+  };
+  std::filesystem::create_directory(dir / "submission");
+  CHECK(contains(grade(), "no program"));
+  dir.write("submission/3700kvstore", file_contents(TROUPE_TEST_DIR "/../docs/examples/flaky/replica.py"));
+  const auto results = grade();
+  CHECK_MESSAGE(contains(results, "ack-before-majority at 3700kvstore:"), results);
+  CHECK_FALSE(contains(results, "max_score"));
 }
 
 TEST_CASE("a finding of several runs says that its figures are from one") {
   const temp_directory dir;
   const auto result =
       diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4,advanced-2"});
-  CHECK_MESSAGE(contains(result.out, "in 2 runs. In advanced-2:"), result.out);
+  CHECK_MESSAGE(contains(words_of(result), "in 2 runs. This case and its figures are from crash-4."),
+                result.out);
 }
 
 } // namespace troupe::test::diagnose_test

@@ -121,6 +121,10 @@ TEST_CASE_FIXTURE(fixture, "every way in which Python waits or spins takes its t
                                  "wait_spinning_beside_thread"});
 }
 
+TEST_CASE_FIXTURE(fixture, "a spawned process wakes its parent through a shared semaphore") {
+  CHECK(probe_cluster(guard, {}).ask("spawned_event") == "True 1");
+}
+
 TEST_CASE_FIXTURE(fixture, "every way in which C and C++ wait takes its time on the virtual clock") {
   check_each_takes_a_second({.program = C_PROBE, .transport = standard_io},
                             {"wait_condition", "wait_mutex", "wait_eventfd", "wait_timerfd",

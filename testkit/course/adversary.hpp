@@ -20,11 +20,18 @@ struct deliver {
 /// Can drop, delay and reorder the messages between replicas, and send requests. It cannot forge a message.
 class adversary {
  public:
+  /// Is sent once.
+  struct request {
+    replica_id to;
+    planned_request plan;
+    bool names_leader; ///< whether `leader` names the receiver, as after a redirect, or nobody
+  };
+
   struct moves {
     std::vector<deliver> delivered;
     std::vector<deliver> dropped;
-    std::vector<std::pair<replica_id, planned_request>> requests; ///< each is sent once, to that replica
-    std::vector<std::string> notes;                               ///< for the run's log
+    std::vector<request> requests;
+    std::vector<std::string> notes; ///< for the run's log
   };
 
   virtual ~adversary() = default;

@@ -49,7 +49,9 @@ std::optional<outgoing_request> chaos_clients::issue(const planned_request& requ
   return send_due(alive, now);
 }
 
-void chaos_clients::issue_once(const planned_request& request, replica_id to, instant now) {
+void chaos_clients::issue_once(const planned_request& request, replica_id to, bool names_leader,
+                               instant now) {
+  hints_[request.client] = names_leader ? to : no_replica;
   if (!skips(request))
     add({.plan = request, .only_to = to}, now);
 }

@@ -30,7 +30,7 @@ class chaos_clients : public client_pool {
   history::operations history() const override { return history_; }
 
   /// Makes one attempt of the request due, which goes to this replica. Skips a get as `issue` does.
-  void issue_once(const planned_request& request, replica_id to, instant now);
+  void issue_once(const planned_request& request, replica_id to, bool names_leader, instant now);
 
   /// When `send_due` has to be called; `never` if no request is open.
   instant next_due() const { return timers_.empty() ? never : timers_.begin()->first; }

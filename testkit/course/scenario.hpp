@@ -17,6 +17,8 @@
 namespace troupe::course {
 
 inline constexpr std::size_t client_count = 8;
+/// Read size of the course's simulators. Longer packets are truncated; longer lines take several reads.
+inline constexpr std::size_t socket_read_bytes = 16'384;
 inline constexpr std::uint64_t max_packets_limit = 1'000'000'000;
 
 /// Fault events. The first five come from the course. A crash is a kill without a graceful shutdown

@@ -114,8 +114,8 @@ void simulation::follow_adversary(instant now, action_list& actions) {
   log_.stats.lost_by_partition += moves.dropped.size();
   for (auto& message : moves.delivered)
     deliver_now(std::move(message), now, actions);
-  for (const auto& [replica, request] : moves.requests)
-    chaos_clients_->issue_once(request, replica, now);
+  for (const auto& [replica, request, names_leader] : moves.requests)
+    chaos_clients_->issue_once(request, replica, names_leader, now);
   if (options_.adversary->is_done())
     scenario_.lifetime = std::min(scenario_.lifetime, now - start_ - scenario_.start_wait);
 }
@@ -193,6 +193,8 @@ std::optional<json::envelope> simulation::parse(peer_info& sender, std::string_v
   std::string error;
   auto message = is_maelstrom ? maelstrom::parse(bytes, error) : json::parse_envelope(bytes, error);
   if (!message) {
+    if (scenario_.transport == json::transport_kind::seqpacket && bytes.size() == socket_read_bytes)
+      error = "too long for the transport seqpacket, which cuts a message at 16,384 bytes";
     log_.reject(sender.id, replica_error::invalid_message,
                 fmt::format("{}: {}", error, printable(bytes, 120)), now);
     return std::nullopt;
@@ -338,9 +340,10 @@ void simulation::deliver_now(deliver message, instant now, action_list& actions)
 void simulation::report_absent(peer_info& peer, instant now) {
   const bool is_maelstrom = scenario_.format == message_format::maelstrom;
   mark_dead(peer, expects_hello() || is_maelstrom ? replica_error::no_hello : replica_error::no_connection,
-            fmt::format("a message was due before the replica had {}", is_maelstrom      ? "answered init"
-                                                                       : expects_hello() ? "sent hello"
-                                                                                         : "connected"),
+            fmt::format("a message was due before the replica had {}",
+                        is_maelstrom ? "answered init. Each message must end with a newline, and be flushed"
+                        : expects_hello() ? "sent hello"
+                                          : "connected"),
             now);
 }
 

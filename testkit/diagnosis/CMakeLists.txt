@@ -1,20 +1,57 @@
 # Checks Raft's rules on the messages of any replica. No socket, clock or thread.
 troupe_library(troupe_diagnosis
   SOURCES
-    advice.cpp
     analysis.cpp
-    election_rules.cpp
+    error_output.cpp
     finding.cpp
     grades.cpp
-    log_rules.cpp
+    log_bounds.cpp
+    log_tree.cpp
     message_body.cpp
-    name_hints.cpp
+    milestones.cpp
     protocol.cpp
-    provocations.cpp
-    provoker.cpp
+    provocation/provocations.cpp
+    provocation/provoker.cpp
+    provocation/steps.cpp
     raft_run.cpp
-    recognize.cpp
+    recognition/name_hints.cpp
+    recognition/positions.cpp
+    recognition/recognize.cpp
+    recognition/timers.cpp
+    recognition/type_profile.cpp
+    rules/accepted_mismatch.cpp
+    rules/ack_before_majority.cpp
+    rules/ack_beyond_append.cpp
+    rules/applied_twice.cpp
+    rules/commit_without_majority.cpp
+    rules/crash.cpp
+    rules/double_vote.cpp
+    rules/dropped_entry.cpp
+    rules/election_churn.cpp
+    rules/fails_while_leaderless.cpp
+    rules/kept_conflict.cpp
+    rules/leader_ignored.cpp
+    rules/leader_without_majority.cpp
+    rules/needless_messages.cpp
+    rules/needless_refusal.cpp
+    rules/no_campaign.cpp
+    rules/old_term_commit.cpp
+    rules/phantom_entry.cpp
+    rules/read_before_commit.cpp
+    rules/read_by_deposed_leader.cpp
+    rules/read_by_follower.cpp
+    rules/rules.cpp
+    rules/shared.cpp
+    rules/skipped_entry.cpp
+    rules/slow_repair.cpp
+    rules/stale_redirects.cpp
+    rules/stale_term_accepted.cpp
+    rules/term_ignored.cpp
+    rules/unanswered_commit.cpp
+    rules/unchecked_commit.cpp
+    rules/uncommitted_read.cpp
+    rules/vote_for_stale_log.cpp
+    rules/votes_ignored.cpp
     transcript.cpp
-    type_profile.cpp
   PUBLIC troupe_course
   PRIVATE troupe_rapidjson)

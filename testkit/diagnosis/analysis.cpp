@@ -1,85 +1,112 @@
 #include "testkit/diagnosis/analysis.hpp"
 
-#include "testkit/diagnosis/checks.hpp"
-
-#include <algorithm>
-#include <array>
+#include "testkit/diagnosis/grades.hpp"
+#include "testkit/diagnosis/rules/shared.hpp"
+#include "testkit/diagnosis/statistics.hpp"
 
 namespace troupe::diagnosis {
 
 namespace {
 
-/// What a check has to know about the protocol.
-enum input : unsigned { elections = 1U, appends = 2U, acks = 4U, values = 8U };
+using rules::checked_run, rules::input, rules::instance;
 
-struct check {
-  rule id;
-  unsigned inputs;
-  check_result (*run)(const raft_run&);
-};
-
-constexpr auto checks = std::to_array<check>({
-    {rule::ack_before_majority, 0, check_ack_before_majority},
-    {rule::leader_without_majority, elections | appends, check_leader_without_majority},
-    {rule::double_vote, elections, check_double_vote},
-    {rule::vote_for_stale_log, elections | appends | acks | values, check_vote_for_stale_log},
-    {rule::stale_term_accepted, appends | acks, check_stale_term_accepted},
-    {rule::unchecked_commit, appends | acks | values, check_unchecked_commit},
-    {rule::read_before_commit, appends | acks | values, check_read_before_commit},
-    {rule::read_by_deposed_leader, appends, check_read_by_deposed_leader},
-    {rule::votes_ignored, elections, check_votes_ignored},
-    {rule::fails_while_leaderless, 0, check_fails_while_leaderless},
-    {rule::stale_redirects, 0, check_stale_redirects},
-    {rule::election_churn, elections | appends, check_election_churn},
-    {rule::slow_repair, appends, check_slow_repair},
-});
-
-/// Says which of the inputs is unknown; empty if none is.
-std::string_view missing_input(const raft_run& run, unsigned inputs) {
-  if ((inputs & elections) != 0 && !(run.known.has_term(role::vote_request) && run.known.has(role::vote)))
-    return "the requests for votes, their terms or the votes were not recognized";
-  if ((inputs & appends) != 0 && !run.known.has_term(role::append))
-    return "the appends or their terms were not recognized";
-  if ((inputs & acks) != 0 && !run.acks_show_consent())
-    return "no reply was recognized that tells an accepted append from a refused one";
-  if ((inputs & values) != 0 && !run.shows_values)
-    return "the appends do not show the values of puts in plain text";
+/// Says why the input is unknown; empty if it is known.
+std::string_view why_unknown(const checked_run& run, input needed) {
+  const auto& known = run.known;
+  switch (needed) {
+  case input::vote_requests:
+    return known.has_term(role::vote_request) ? ""
+                                              : "the requests for votes or their terms were not recognized";
+  case input::votes:
+    return known.has(role::vote) ? "" : "the votes were not recognized";
+  case input::appends:
+    return known.has_term(role::append) ? "" : "the appends or their terms were not recognized";
+  case input::acks:
+    return run.acks_show_consent() ? "" : "no reply tells an accepted append from a refused one";
+  case input::values:
+    return run.shows_values ? "" : "the appends do not show the values of puts in plain text";
+  case input::positions:
+    return known.has(position::prev_index) ? "" : "no field of the appends gives each entry one index";
+  case input::last_entries:
+    return known.has(position::last_index) && known.has(position::last_term)
+               ? ""
+               : "the requests for votes do not show the index and term of the last entry";
+  case input::match_indexes:
+    return known.has(position::match_index) ? "" : "the acknowledgements have no index";
+  case input::tiers:
+    return run.scenario.benchmarks ? "" : "the scenarios have no limit for messages";
+  }
   return {};
 }
 
-/// Decides whether a case of a broken rule has led to a run's failure.
+/// Decides whether a broken rule has led to a run's failure.
 class failure_link {
  public:
-  failure_link(const raft_run& run, const course::run_stats& stats) : run_(run) {
-    using enum course::failure_kind;
-    const auto& failure = stats.first_failure;
-    if (!failure)
+  explicit failure_link(const checked_run& run) : run_(run), failure_(run.stats.first_failure) {
+    if (!failure_)
       return;
-    is_stall_ = failure->kind == no_progress || failure->kind == stall || failure->kind == failed_check;
+    find_stalled_requests();
     for (const auto& request : run.observed.operations)
-      if (!request.is_put && request.ok() && request.attempts.back().mid == failure->mid)
-        find_lost_put(request);
+      if (!request.is_put && request.ok() && request.attempts.back().mid == failure_->mid)
+        find_missed_put(request);
   }
 
-  bool connects(const breach& candidate) const {
-    const auto& last = candidate.found.evidence.back();
-    if (candidate.found.broken == rule::votes_ignored)
-      return is_stall_ &&
-             std::ranges::count(run_.sent_between(last.at, never), role::append, &raft_message::part) == 0;
-    if (!answer_ || !is_violation(candidate.found.broken) || last.serial > answer_->serial)
-      return false;
-    return last.serial == answer_->serial || (lost_ && candidate.has_lost && candidate.has_lost(*lost_));
+  /// The instance that has led to the failure, or null.
+  const instance* cause_among(const std::vector<instance>& instances) const {
+    const auto found = std::ranges::find_if(instances, [&](const instance& item) { return connects(item); });
+    return found != instances.end() ? &*found : cause_of_stall(instances);
   }
 
  private:
-  void find_lost_put(const operation& get) {
+  bool connects(const instance& candidate) const {
+    const auto& found = candidate.found;
+    const auto& last = found.evidence.back();
+    if (found.broken == rule::crash)
+      return failure_ && failure_->kind == course::failure_kind::died && failure_->replica == found.replica;
+    if (!answer_ || !is_violation(found.broken) || last.serial > answer_->serial)
+      return false;
+    return last.serial == answer_->serial ||
+           (is_lost_ && candidate.has_lost && candidate.has_lost(*missed_)) ||
+           (missed_ && found.replica == answer_->from && candidate.has_omitted &&
+            candidate.has_omitted(*missed_));
+  }
+
+  /// A rule is the cause of a stall if its instances account for most of the requests.
+  const instance* cause_of_stall(const std::vector<instance>& instances) const {
+    tally<const instance*> counts;
+    std::size_t total = 0;
+    for (const auto* request : stalled_)
+      if (const auto found = std::ranges::find_if(
+              instances,
+              [&](const instance& item) { return item.has_stalled && item.has_stalled(*request); });
+          found != instances.end()) {
+        ++counts[&*found];
+        ++total;
+      }
+    return 2 * total > stalled_.size() ? *most_frequent(counts) : nullptr;
+  }
+
+  void find_stalled_requests() {
+    using enum course::failure_kind;
+    const bool is_final = failure_->kind == no_progress || failure_->kind == stall;
+    if (!is_final &&
+        !(failure_->kind == failed_check && course::find_missed_rates(run_.scenario, run_.stats).answers))
+      return;
+    for (const auto& request : run_.observed.operations)
+      if (!request.ok())
+        stalled_.push_back(&request);
+      else if (is_final && request.is_put)
+        stalled_.clear();
+  }
+
+  void find_missed_put(const operation& get) {
     answer_ = get.ok();
-    const auto missed = last_acknowledged(run_.observed, get.key, answer_->sent);
+    const auto missed = rules::last_acknowledged(run_.observed, get.key, answer_->sent);
     const auto* leader = run_.leadership_of(answer_->from, answer_->sent);
     if (!missed || !leader || run_.observed.puts[*missed]->value == get.value)
       return;
-    if (was_elected_without(*missed, *leader))
-      lost_ = missed;
+    missed_ = missed;
+    is_lost_ = was_elected_without(*missed, *leader);
   }
 
   /// Whether the reader was elected without the put, or has taken entries from a later leader that lacked it.
@@ -97,21 +124,53 @@ class failure_link {
            });
   }
 
-  const raft_run& run_;
-  bool is_stall_ = false;
-  const message* answer_ = nullptr; ///< with the wrong value
-  std::optional<put_index> lost_;   ///< the put that it misses, if a later leader was elected without it
+  const checked_run& run_;
+  const std::optional<course::failure>& failure_;
+  std::vector<const operation*> stalled_; ///< the unanswered requests that have made the run fail
+  const message* answer_ = nullptr;       ///< with the wrong value
+  std::optional<put_index> missed_;       ///< by that answer
+  bool is_lost_ = false;                  ///< whether a later leader was elected without that put
 };
 
 /// Sorts the evidence, and drops a case that spans a restart, in which the replica may have lost its state.
-void prepare(std::vector<breach>& breaches, const transcript& run) {
-  for (auto& item : breaches)
-    std::ranges::stable_sort(item.found.evidence, {}, &exhibit::at);
-  std::erase_if(breaches, [&](const breach& item) {
-    return run.has_restarted(item.found.replica, item.found.evidence.front().at,
+void prepare(std::vector<instance>& instances, const transcript& run) {
+  for (auto& item : instances)
+    std::ranges::stable_sort(item.found.evidence, {}, &evidence_item::at);
+  std::erase_if(instances, [&](const instance& item) {
+    return item.found.broken != rule::crash &&
+           run.has_restarted(item.found.replica, item.found.evidence.front().at,
                              item.found.evidence.back().at);
   });
-  std::ranges::stable_sort(breaches, {}, [](const breach& item) { return item.found.evidence.back().at; });
+  std::ranges::stable_sort(instances, {}, [](const instance& item) { return item.found.evidence.back().at; });
+}
+
+/// Adds one finding for each signature. Its evidence is that of the cause, or else of the first instance.
+void add_findings(const std::vector<instance>& instances, const instance* cause,
+                  std::vector<finding>& findings) {
+  const auto first = findings.size();
+  if (cause)
+    findings.push_back(cause->found);
+  for (const auto& item : instances) {
+    const auto own = std::span(findings).subspan(first);
+    if (const auto same = std::ranges::find(own, item.found.signature, &finding::signature);
+        same == own.end())
+      findings.push_back(item.found);
+    else if (&item != cause)
+      same->count += item.found.count;
+  }
+}
+
+/// A contradiction that no rule explains is a bug or a misreading, so the run vouches for no rule of the log.
+void doubt_positions(const checked_run& run, analysis& result) {
+  const bool is_contradicted = run.logs.impossible_request || run.logs.impossible_ack || run.tree.replacement;
+  if (!is_contradicted || std::ranges::any_of(result.findings, [](const finding& found) {
+        return describe(found.broken).kind == rule_kind::safety;
+      }))
+    return;
+  result.contradiction = run.logs.valid_until;
+  for (const auto& item : rules::all())
+    if (std::ranges::count(item.inputs, input::positions) > 0)
+      result.exercised.erase(item.description.id);
 }
 
 } // namespace
@@ -121,67 +180,37 @@ const finding* analysis::find(rule which) const {
   return found == findings.end() ? nullptr : &*found;
 }
 
+std::optional<rule> analysis::violated_cause() const {
+  return cause && describe(*cause).kind == rule_kind::safety ? cause : std::nullopt;
+}
+
 analysis analyze(const transcript& run, const protocol& known, const course::scenario& scenario,
                  const course::run_stats& stats) {
-  const raft_run interpreted(run, known);
-  const failure_link failure(interpreted, stats);
+  const checked_run interpreted(run, known, scenario, stats);
+  const failure_link failure(interpreted);
   analysis result;
   result.known = known;
-  for (const auto& item : checks) {
-    if (const auto reason = missing_input(interpreted, item.inputs); !reason.empty()) {
-      result.unchecked[item.id] = reason;
+  for (const auto& [description, inputs, check] : rules::all()) {
+    if (const auto missing =
+            std::ranges::find_if(inputs, [&](input each) { return !why_unknown(interpreted, each).empty(); });
+        missing != inputs.end()) {
+      result.unchecked[description.id] = why_unknown(interpreted, *missing);
       continue;
     }
-    auto [breaches, occasions] = item.run(interpreted);
-    result.occasions[item.id] = occasions;
-    prepare(breaches, run);
-    if (breaches.empty())
-      continue;
-    const auto cause =
-        std::ranges::find_if(breaches, [&](const breach& each) { return failure.connects(each); });
-    if (cause != breaches.end() && !result.cause)
-      result.cause = item.id;
-    result.findings.push_back(cause != breaches.end() ? cause->found : breaches.front().found);
-    result.findings.back().count += breaches.size() - 1;
+    auto [instances, is_exercised] = check(interpreted);
+    if (is_exercised || description.situation.empty())
+      result.exercised.insert(description.id);
+    prepare(instances, run);
+    for (auto& item : instances)
+      item.found.remedy = item.found.remedy.empty() ? description.remedy : item.found.remedy;
+    const auto* cause = failure.cause_among(instances);
+    if (cause && !result.cause)
+      result.cause = description.id;
+    add_findings(instances, cause, result.findings);
   }
+  doubt_positions(interpreted, result);
   explain_grades(interpreted, scenario, stats, result);
   return result;
-}
-
-exhibit sending(const message& item, std::string remark) {
-  return {item.serial,
-          item.from,
-          item.to,
-          exhibit::moment::sending,
-          item.sent,
-          std::move(remark),
-          item.body ? describe(*item.body) : describe(read_body(item.bytes))};
-}
-
-exhibit decision(const message& item, std::string remark) {
-  auto result = sending(item, std::move(remark));
-  result.shows_code = true;
-  return result;
-}
-
-exhibit arrival(const message& item, std::string remark) {
-  auto result = sending(item, std::move(remark));
-  if (item.is_delivered()) {
-    result.when = exhibit::moment::arrival;
-    result.at = item.arrival;
-  }
-  return result;
-}
-
-std::string count_of(std::size_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
-}
-
-std::string list_of(const std::vector<replica_id>& replicas) {
-  std::string text;
-  for (std::size_t i = 0; i < replicas.size(); ++i)
-    text += (i == 0 ? "" : i + 1 == replicas.size() ? " and " : ", ") + to_string(replicas[i]);
-  return text;
 }
 
 } // namespace troupe::diagnosis

@@ -16,21 +16,22 @@ struct grade_explanation {
 struct analysis {
   /// Returns null if the rule was not found broken.
   const finding* find(rule which) const;
+  /// The cause, if it is a rule of Raft that is violated.
+  std::optional<rule> violated_cause() const;
 
-  std::vector<finding> findings; ///< one for each broken rule, worst first
+  std::vector<finding> findings; ///< one for each broken rule and distinct crash, in the order of `rule`
   /// The rule that has led to the run's first failure, if the evidence connects them. Its finding is that
   /// case.
   std::optional<rule> cause;
-  std::map<rule, std::size_t> occasions; ///< how often each rule was put to the test
+  std::set<rule> exercised;              ///< see rule_description::situation
   std::map<rule, std::string> unchecked; ///< the reason for each rule whose inputs are unknown
+  std::optional<instant>
+      contradiction; ///< when the log positions became impossible, if no violation explains it
   std::vector<grade_explanation> grades;
   protocol known; ///< by which the messages were read
 };
 
 analysis analyze(const transcript& run, const protocol& known, const course::scenario& scenario,
                  const course::run_stats& stats);
-
-/// How long a replica that has lost its leader usually waits before it campaigns; 0 if none did.
-duration usual_election_timeout(const transcript& run, const protocol& known);
 
 } // namespace troupe::diagnosis

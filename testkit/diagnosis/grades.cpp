@@ -1,8 +1,6 @@
-// Gives each bad tier and each missed rate of the course its main cause.
+#include "testkit/diagnosis/grades.hpp"
 
-#include "protocol/quote.hpp"
-#include "testkit/course/grade.hpp"
-#include "testkit/diagnosis/checks.hpp"
+#include "testkit/diagnosis/rules/shared.hpp"
 #include "testkit/diagnosis/statistics.hpp"
 
 namespace troupe::diagnosis {
@@ -10,63 +8,7 @@ namespace troupe::diagnosis {
 namespace {
 
 using namespace std::chrono_literals;
-
-/// From this tier on, the course gives less than full credit.
-constexpr int first_bad_tier = 2;
-
-/// `40 x, 12 y, 3 z`, for the largest counts.
-std::string largest_of(tally<std::string> counts) {
-  constexpr int max_parts = 4;
-  std::string text;
-  for (int part = 0; part < max_parts && !counts.empty(); ++part) {
-    const auto largest = counts.extract(*most_frequent(counts));
-    text += fmt::format("{}{} {}", text.empty() ? "" : ", ", largest.mapped(), largest.key());
-  }
-  return text;
-}
-
-std::string purpose_of(const raft_message& item, bool has_news) {
-  if (item.outcome == "dead")
-    return "to dead replicas";
-  switch (item.part) {
-  case role::append:
-    return item.is_heartbeat         ? "heartbeats"
-           : item.body->puts.empty() ? "appends that show no put"
-           : has_news                ? "appends with new puts"
-                                     : "appends that repeat puts";
-  case role::append_ack:
-    return "acknowledgements";
-  case role::append_refusal:
-    return "refusals of appends";
-  case role::other:
-    return "of type " + quote(item.body->type);
-  default:
-    return "for elections";
-  }
-}
-
-/// Precondition: the run has messages.
-finding break_down_messages(const raft_run& run) {
-  tally<std::string> counts;
-  std::map<std::string, const raft_message*> examples;
-  std::vector<std::vector<bool>> was_sent(run.observed.replicas, std::vector<bool>(run.observed.puts.size()));
-  for (const auto& item : run.messages) {
-    bool has_news = false;
-    for (const auto put : item.body->puts) {
-      has_news = has_news || !was_sent[item.to.value][put];
-      was_sent[item.to.value][put] = true;
-    }
-    const auto purpose = purpose_of(item, has_news);
-    ++counts[purpose];
-    examples.emplace(purpose, &item);
-  }
-  const auto usual = *most_frequent(counts);
-  return {rule::needless_messages,
-          no_replica,
-          fmt::format("The {} messages for {} include {}.", run.messages.size(),
-                      count_of(run.observed.puts.size(), "put"), largest_of(counts)),
-          {sending(*examples[usual], fmt::format("sends the first of {} {}", counts[usual], usual))}};
-}
+using rules::break_down_messages, rules::count_of, rules::largest_of;
 
 /// How far the appends have taken a put. Precondition: one of them shows it.
 std::string fate_of_entry(const raft_run& run, put_index put, instant end) {
@@ -201,13 +143,11 @@ void explain_rates(const raft_run& run, const course::scenario& scenario, const 
 
 void explain_grades(const raft_run& run, const course::scenario& scenario, const course::run_stats& stats,
                     analysis& result) {
-  if (!stats.deaths.empty() || !stats.hangs.empty()) // that explains all figures
+  if (!has_meaningful_grades(stats))
     return;
   explain_rates(run, scenario, stats, result);
-  if (!scenario.benchmarks) {
-    result.unchecked[rule::needless_messages] = "the scenarios have no limit for messages";
+  if (!scenario.benchmarks)
     return;
-  }
   const auto explain = [&](const char* metric, double value, const course::tier_limits& limits,
                            const std::function<std::string()>& cause) {
     const auto unit = std::string_view(metric) == "latency" ? " s" : "";
@@ -219,7 +159,7 @@ void explain_grades(const raft_run& run, const course::scenario& scenario, const
   const auto& limits = *scenario.benchmarks;
   if (!run.messages.empty())
     explain("messages", static_cast<double>(stats.total_msgs), limits.total_msgs,
-            [&] { return result.findings.emplace_back(break_down_messages(run)).summary; });
+            [&] { return break_down_messages(run).summary; });
   explain("failures", static_cast<double>(stats.failures()), limits.failures,
           [&] { return explain_failures(run, stats, result); });
   explain("duplicates", static_cast<double>(stats.duplicates), limits.duplicates,

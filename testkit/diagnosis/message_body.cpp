@@ -6,6 +6,8 @@
 #include <charconv>
 #include <fmt/format.h>
 #include <rapidjson/document.h>
+#include <span>
+#include <utility>
 
 namespace troupe::diagnosis {
 
@@ -17,6 +19,7 @@ using json_node = rapidjson::Value;
 constexpr int max_field_depth = 3;
 constexpr std::size_t max_nested_fields = 16;
 constexpr std::size_t max_fields = 64;
+constexpr std::size_t max_entries = 4096;
 constexpr int max_search_depth = 32;
 constexpr std::size_t max_field_bytes = 1024;
 
@@ -51,15 +54,23 @@ std::string text_of(const json_node& node) {
   if (node.IsNull() || node.IsBool())
     return node.IsNull() ? "null" : node.GetBool() ? "true" : "false";
   const auto size = size_of(node);
-  if (node.IsArray() && size == 2 && node[0].IsNumber() && node[1].IsNumber()) // a term and an index
-    return fmt::format("[{},{}]", number_text(node[0]), number_text(node[1]));
   return size == 0 ? "[]" : fmt::format("[{} item{}]", size, size == 1 ? "" : "s");
 }
 
-/// Such as `[term, granted]`.
-bool is_tuple_with_flag(const json_node& node) {
-  return node.IsArray() && node.Size() <= 4 &&
+/// Whether it is a few unnamed fields, such as `[term, granted]` or `[term, index]`.
+bool is_tuple(const json_node& node) {
+  constexpr std::size_t max_items = 4;
+  if (!node.IsArray() || node.Size() > max_items)
+    return false;
+  return (node.Size() == 2 && node[0].IsNumber() && node[1].IsNumber()) ||
          std::any_of(node.Begin(), node.End(), [](const json_node& item) { return item.IsBool(); });
+}
+
+/// The replica after which a member is named. A larger number is rather an index.
+std::optional<replica_id> addressee_of(std::string_view name) {
+  constexpr std::uint16_t max_replicas = 16;
+  const auto named = replica_named(name);
+  return named && named->value < max_replicas ? named : std::nullopt;
 }
 
 bool is_uuid(std::string_view text) { return text.size() == 36 && std::ranges::count(text, '-') == 4; }
@@ -71,11 +82,16 @@ bool is_word_part(char letter) {
 
 class body_reader {
  public:
-  body_reader(message_body& body, const client_words& words) : body_(body), words_(words) {}
+  body_reader(message_body& body, const client_words& words, replica_id receiver)
+      : body_(body), words_(words), receiver_(receiver) {}
 
   void add_members(const json_node& object, const std::string& prefix, int depth) {
     for (const auto& member : object.GetObject()) {
-      auto name = prefix + std::string(view_of(member.name));
+      const auto addressee = receiver_ == no_replica ? std::nullopt : addressee_of(view_of(member.name));
+      body_.has_parts = body_.has_parts || addressee;
+      if (addressee && addressee != receiver_)
+        continue;
+      auto name = prefix + std::string(addressee ? "*" : view_of(member.name));
       if (name == "type")
         body_.type = text_of(member.value);
       else if (name != "src" && name != "dst")
@@ -90,7 +106,7 @@ class body_reader {
         return add_field(std::move(name), decoded, depth);
     if (node.IsObject() && depth < max_field_depth && size_of(node) > 0 && size_of(node) <= max_nested_fields)
       return add_members(node, name + '.', depth + 1);
-    if (depth < max_field_depth && is_tuple_with_flag(node)) {
+    if (depth < max_field_depth && is_tuple(node)) {
       for (rapidjson::SizeType i = 0; i < node.Size(); ++i)
         add_field(fmt::format("{}.{}", name, i), node[i], depth + 1);
       return;
@@ -100,11 +116,39 @@ class body_reader {
     item.is_list = node.IsArray() || node.IsObject();
     item.is_empty = node.IsNull() || item.text.empty() || (item.is_list && size_of(node) == 0);
     const auto known_puts = body_.puts.size();
+    const auto undecoded_before = std::exchange(body_.undecoded_bytes, 0);
     if (item.name != "MID")
-      search(node, 0);
+      item.entries = search_entries(node);
     item.has_put = body_.puts.size() > known_puts;
+    item.undecoded_bytes = body_.undecoded_bytes;
+    note_undecoded(undecoded_before);
     if (body_.fields.size() < max_fields)
       body_.fields.push_back(std::move(item));
+  }
+
+  /// Does what `search` does, and returns field::entries.
+  std::optional<std::vector<put_index>> search_entries(const json_node& node) {
+    const auto is_entry = [&](const json_node& item) {
+      return !item.IsNumber() && !(item.IsString() && words_.values.contains(view_of(item)));
+    };
+    const auto puts_in = [&](const json_node& item) {
+      const auto known_puts = body_.puts.size();
+      search(item, 0);
+      return std::span(body_.puts).subspan(known_puts);
+    };
+    if (!node.IsArray() || node.Size() > max_entries || !std::all_of(node.Begin(), node.End(), is_entry)) {
+      const auto puts = puts_in(node);
+      return puts.size() == 1 && body_.undecoded_bytes <= max_id_bytes
+                 ? std::optional(std::vector{puts.front()})
+                 : std::nullopt;
+    }
+    std::vector<put_index> entries;
+    for (const auto& item : node.GetArray()) {
+      has_get_ = false; // its entry may get the result later
+      const auto puts = puts_in(item);
+      entries.push_back(puts.empty() || has_get_ ? no_put : std::ranges::max(puts));
+    }
+    return entries;
   }
 
   /// Finds the values of puts, and whatever could hide one.
@@ -129,6 +173,7 @@ class body_reader {
   }
 
   void search_text(std::string_view text, int depth) {
+    has_get_ = has_get_ || text == "get" || text == "read";
     if (find_value(text) || words_.others.contains(text) || is_uuid(text))
       return;
     if (rapidjson::Document decoded; parse_container(decoded, text))
@@ -152,6 +197,8 @@ class body_reader {
 
   message_body& body_;
   const client_words& words_;
+  replica_id receiver_;
+  bool has_get_ = false;
 };
 
 std::string start_of(std::string_view text) {
@@ -178,7 +225,7 @@ std::optional<std::int64_t> message_body::number(std::string_view name) const {
 
 bool message_body::carries(put_index put) const { return std::ranges::binary_search(puts, put); }
 
-message_body read_body(std::string_view bytes, const client_words& words) {
+message_body read_body(std::string_view bytes, const client_words& words, replica_id receiver) {
   message_body body;
   rapidjson::Document document;
   if (!parse_container(document, bytes) || !document.IsObject()) {
@@ -189,7 +236,7 @@ message_body read_body(std::string_view bytes, const client_words& words) {
   const auto inner = envelope.FindMember("body");
   const bool is_maelstrom =
       !envelope.HasMember("dst") && inner != envelope.MemberEnd() && inner->value.IsObject();
-  body_reader(body, words).add_members(is_maelstrom ? inner->value : envelope, "", 0);
+  body_reader(body, words, receiver).add_members(is_maelstrom ? inner->value : envelope, "", 0);
   std::ranges::sort(body.puts);
   body.puts.erase(std::unique(body.puts.begin(), body.puts.end()), body.puts.end());
   return body;

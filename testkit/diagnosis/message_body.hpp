@@ -15,6 +15,11 @@ namespace troupe::diagnosis {
 
 /// A position in `transcript::puts`.
 using put_index = std::size_t;
+/// Stands for a log entry that shows no put, such as a no-op or a get.
+inline constexpr put_index no_put = SIZE_MAX;
+
+/// A longer text that cannot be decoded may hide entries. Ids are shorter, and names of operations much so.
+inline constexpr std::size_t max_id_bytes = 20, max_name_bytes = 6;
 
 /// The strings that clients have sent.
 struct client_words {
@@ -27,8 +32,11 @@ struct field {
   std::string text;                     ///< without quotes; for a long list, only its size, as in `[3 items]`
   std::optional<std::int64_t> number{}; ///< of an integer, also if it is in a string
   bool is_list = false;
-  bool is_empty = false; ///< null, or a string, list or object with nothing in it
-  bool has_put = false;  ///< it contains the value of a put
+  bool is_empty = false;           ///< null, or a string, list or object with nothing in it
+  bool has_put = false;            ///< it contains the value of a put
+  std::size_t undecoded_bytes = 0; ///< as in `message_body`
+  /// If the field can be read as log entries, the newest put in each. A value outside a list is one entry.
+  std::optional<std::vector<put_index>> entries{};
 };
 
 struct message_body {
@@ -44,10 +52,13 @@ struct message_body {
   std::vector<put_index> puts; ///< those whose values it shows; sorted
   /// The size of the longest string or list of numbers that could hide a value, in bytes.
   std::size_t undecoded_bytes = 0;
+  bool has_parts = false; ///< whether it has members that are named after replicas
 };
 
-/// Accepts any bytes. What is not a JSON object has no type, and counts as undecoded.
-message_body read_body(std::string_view bytes, const client_words& words = {});
+/// Reads any bytes. What is not a JSON object has no type, and counts as undecoded.
+/// @param receiver  of the members that are named after replicas, only its own is read, under the name `*`
+message_body read_body(std::string_view bytes, const client_words& words = {},
+                       replica_id receiver = no_replica);
 
 /// One printable line of the form `type name=value ...`, with long values cut short.
 std::string describe(const message_body& body);

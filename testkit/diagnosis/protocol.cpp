@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <fmt/format.h>
 
 namespace troupe::diagnosis {
@@ -14,6 +15,20 @@ namespace {
 constexpr std::array<std::string_view, 8> role_names{
     "vote_request", "pre_vote_request", "vote",           "vote_refusal",
     "append",       "append_ack",       "append_refusal", "other"};
+
+constexpr std::array<std::string_view, 6> position_names{"prev_index",  "prev_term",  "commit_index",
+                                                         "match_index", "last_index", "last_term"};
+
+position_field parse_position(const std::string& text) {
+  const auto sign = text.find_last_of("+-");
+  if (sign == text.npos)
+    return {text};
+  std::uint16_t amount = 0;
+  const auto [end, error] = std::from_chars(text.data() + sign + 1, text.data() + text.size(), amount);
+  if (error != std::errc() || end != text.data() + text.size())
+    return {text};
+  return {text.substr(0, sign), text[sign] == '-' ? -amount : amount};
+}
 
 std::string read_text(const course::scenario_fields& fields, std::string_view name) {
   const auto& value = fields.at(name);
@@ -27,7 +42,11 @@ std::string read_text(const course::scenario_fields& fields, std::string_view na
 }
 
 pattern read_pattern(const course::scenario_fields& fields) {
-  fields.allow_only({"type", "where", "term", "entries"});
+  std::apply(
+      [&](auto... names) {
+        fields.allow_only({"type", "where", "term", "entries", names...});
+      },
+      position_names);
   pattern result{read_text(fields, "type")};
   if (fields.has("where")) {
     const auto where = fields.child("where");
@@ -38,6 +57,10 @@ pattern read_pattern(const course::scenario_fields& fields) {
     result.term = read_text(fields, "term");
   if (fields.has("entries"))
     result.entries = read_text(fields, "entries");
+  for (std::size_t which = 0; which < position_names.size(); ++which)
+    if (fields.has(position_names.at(which)))
+      result.positions[static_cast<position>(which)] =
+          parse_position(read_text(fields, position_names.at(which)));
   return result;
 }
 
@@ -52,6 +75,8 @@ std::string format_pattern(const pattern& item) {
       out.member("term", item.term);
     if (!item.entries.empty())
       out.member("entries", item.entries);
+    for (const auto& [which, source] : item.positions)
+      out.member(to_string(which), to_string(source));
   });
   return text;
 }
@@ -68,9 +93,21 @@ bool has_no_entries(const message_body& body, const std::string& entries) {
          });
 }
 
+/// Leaves room for arithmetic.
+std::optional<std::int64_t> read_term(const message_body& body, const std::string& name) {
+  const auto term = body.number(name);
+  return term > INT64_MIN / 2 && term < INT64_MAX / 2 ? term : std::nullopt;
+}
+
 } // namespace
 
 std::string_view to_string(role part) { return role_names.at(static_cast<std::size_t>(part)); }
+
+std::string_view to_string(position which) { return position_names.at(static_cast<std::size_t>(which)); }
+
+std::string to_string(const position_field& item) {
+  return item.offset == 0 ? item.name : fmt::format("{}{:+}", item.name, item.offset);
+}
 
 std::string flag_value(const message& item, std::string_view name) {
   const auto* found = item.body->find(name);
@@ -86,26 +123,62 @@ std::string flag_value(const message& item, std::string_view name) {
 bool pattern::matches(const message& item) const {
   return item.body->type == type && std::ranges::all_of(where, [&](const auto& flag) {
            return flag_value(item, flag.first) == flag.second ||
+                  (flag.second == "(present)" && item.body->find(flag.first)) ||
                   (flag.second == "(receiver)" && item.body->number(flag.first) == item.to.value);
          });
 }
 
+std::optional<std::int64_t> raft_message::read(position which) const {
+  return matched && matched->positions.contains(which) ? read(matched->positions.at(which)) : std::nullopt;
+}
+
+std::optional<std::int64_t> raft_message::read(const position_field& source) const {
+  constexpr std::int64_t max_position = 100'000;
+  const auto value = body->number(source.name);
+  return value && *value > -max_position && *value < max_position ? std::optional(*value + source.offset)
+                                                                  : std::nullopt;
+}
+
+const std::vector<put_index>* raft_message::entries() const {
+  static const std::vector<put_index> none;
+  if (is_heartbeat)
+    return &none;
+  const auto* list = part == role::append ? body->find(matched->entries) : nullptr;
+  return list && list->entries ? &*list->entries : nullptr;
+}
+
 bool protocol::has(role part) const { return patterns.contains(part) && !patterns.at(part).empty(); }
+
+bool protocol::has(position which) const {
+  return std::ranges::any_of(patterns, [&](const auto& list) {
+    return std::ranges::any_of(list.second, [&](const pattern& item) {
+      return item.positions.contains(which) && !item.positions.at(which).name.empty();
+    });
+  });
+}
 
 bool protocol::has_term(role part) const {
   return has(part) &&
          std::ranges::any_of(patterns.at(part), [](const auto& item) { return !item.term.empty(); });
 }
 
-bool protocol::is_recognized() const {
-  return has_term(role::vote_request) && has(role::vote) && has_term(role::append);
+std::string_view protocol::why_unrecognized() const {
+  if (!has_term(role::vote_request))
+    return has(role::append) ? "no leader has first sent its peers a request with the term of its appends"
+                             : "no replica asks its peers for votes, with a term that rises";
+  if (!has(role::vote))
+    return doubt_about_votes.empty() ? "no reply grants a candidate a vote" : doubt_about_votes;
+  if (!has_term(role::append))
+    return has(role::append) ? "the appends do not have the term in which their sender was elected"
+                             : "no replica sends its peers heartbeats or entries";
+  return {};
 }
 
 raft_message protocol::interpret(const message& item) const {
   for (const auto& [part, list] : patterns)
     for (const auto& candidate : list)
       if (candidate.matches(item))
-        return {item, part, item.body->number(candidate.term),
+        return {item, part, read_term(*item.body, candidate.term),
                 part == role::append && has_no_entries(*item.body, candidate.entries), &candidate};
   return {item};
 }

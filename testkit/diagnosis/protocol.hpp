@@ -29,6 +29,21 @@ using flag_values = std::map<std::string, std::string>;
 /// A field's text, or one of `(absent)`, `(sender)`, `(receiver)` and `(other replica)`.
 std::string flag_value(const message& item, std::string_view name);
 
+/// The positions in the log that Figure 2's messages have, and the index with which many acknowledge.
+enum class position { prev_index, prev_term, commit_index, match_index, last_index, last_term };
+
+/// The name in a protocol file, such as `prev_index`.
+std::string_view to_string(position which);
+
+/// A field with a position. Adding `offset` to an index makes the first entry number 1.
+struct position_field {
+  std::string name; ///< empty if the message is known to have no such field
+  std::int64_t offset = 0;
+};
+
+/// `prevLogIndex+1`, as in a protocol file.
+std::string to_string(const position_field& item);
+
 struct pattern {
   bool matches(const message& item) const;
 
@@ -36,11 +51,17 @@ struct pattern {
   flag_values where{};
   std::string term{};    ///< the field with the sender's term; empty if there is none
   std::string entries{}; ///< the field with an append's entries; empty if it is not known
+  std::map<position, position_field> positions{};
 };
 
 /// A message between replicas, with its meaning.
 struct raft_message : message {
   bool is_campaign() const { return part == role::vote_request || part == role::pre_vote_request; }
+  /// The value of a position; nullopt if the message lacks it, or if no log can be that long.
+  std::optional<std::int64_t> read(position which) const;
+  std::optional<std::int64_t> read(const position_field& source) const;
+  /// The put in each entry of an append, or `no_put`. Null if the entries cannot be told apart.
+  const std::vector<put_index>* entries() const;
 
   role part = role::other;
   std::optional<std::int64_t> term{};
@@ -48,11 +69,23 @@ struct raft_message : message {
   const pattern* matched = nullptr;
 };
 
+/// How the replicas' timers behave.
+struct timers {
+  /// How long it usually takes from a leader's last append until the first follower campaigns.
+  duration election_timeout = std::chrono::seconds(3);
+  duration longest_timeout = std::chrono::seconds(6); ///< the same, for the last follower
+  /// Whether they look at their timers only after a message, like the course's starter code.
+  bool need_messages = false;
+};
+
 struct protocol {
   bool has(role part) const;
+  bool has(position which) const;
   bool has_term(role part) const;
   /// Whether requests for votes, votes and appends are known, and the terms of the requests and appends.
-  bool is_recognized() const;
+  bool is_recognized() const { return why_unrecognized().empty(); }
+  /// Names the first of those that is missing, as a clause.
+  std::string_view why_unrecognized() const;
   /// The result refers to this protocol. Precondition: the message has its body.
   raft_message interpret(const message& item) const;
 
@@ -60,11 +93,20 @@ struct protocol {
   std::map<role, std::vector<pattern>> patterns;
   /// The longest time that a replica is known to take for a vote or an acknowledgement.
   duration reply_delay{0};
+  diagnosis::timers timers;
+  std::string_view doubt_about_votes; ///< why the replies to candidates were not taken for votes, as a clause
 };
 
 /// Completes `given` with the roles that the runs show. Names are only hints: a role is left out unless the
 /// replicas' behaviour confirms it.
 protocol recognize(const std::vector<const transcript*>& runs, protocol given = {});
+
+/// Adds the positions that `known` lacks, as far as their values prove them. One of the runs must be the
+/// `calibration`, because only that tells the end of a log from its commit index.
+protocol infer_positions(const std::vector<const transcript*>& runs, protocol known);
+
+/// Measures the timers. What the runs do not show stays as it is in `known`.
+timers measure_timers(const std::vector<const transcript*>& runs, const protocol& known);
 
 /// Reads a protocol file; see docs/reference/rules.md. `origin` prefixes error messages. Throws
 /// std::runtime_error.

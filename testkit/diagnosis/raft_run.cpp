@@ -1,6 +1,6 @@
 #include "testkit/diagnosis/raft_run.hpp"
 
-#include "testkit/diagnosis/name_hints.hpp"
+#include "testkit/diagnosis/recognition/name_hints.hpp"
 #include "testkit/diagnosis/statistics.hpp"
 
 namespace troupe::diagnosis {
@@ -11,6 +11,8 @@ using namespace std::chrono_literals;
 
 /// Bounds the work for a replica that replies very late, or without being asked.
 constexpr std::ptrdiff_t max_possible_requests = 256;
+/// The share of the acknowledged puts that appends must show, or else their entries count as encoded.
+constexpr double min_shown_puts = 0.9;
 
 bool have_one_term(const raft_messages& requests) {
   return !requests.empty() && std::ranges::all_of(requests, [&](const auto* item) {
@@ -56,7 +58,9 @@ raft_run::raft_run(const transcript& source, const protocol& roles)
   for (put_index put = 0; put < source.puts.size(); ++put)
     if (source.puts[put]->ok())
       shown.add(first_appends[put] != nullptr);
-  shows_values = shown.value() >= 0.9;
+  shows_values = shown.total > 0
+                     ? shown.value() >= min_shown_puts
+                     : std::ranges::any_of(first_appends, [](const auto* item) { return item != nullptr; });
 }
 
 std::span<const raft_message> raft_run::sent_between(instant from, instant until) const {
@@ -102,6 +106,8 @@ void raft_run::measure_replies() {
 
 /// The measured delay is from the latest request, but a slow replica may have answered an earlier one.
 duration raft_run::reply_window() const { return 4 * reply_delay_ + 2ms; }
+
+duration raft_run::wide_reply_window() const { return std::max<duration>(reply_window(), 100ms); }
 
 raft_messages raft_run::requests_of(const raft_message& reply, duration window) const {
   const auto earlier = requests_before(reply);
@@ -160,7 +166,7 @@ void raft_run::add_vote(const raft_message& grant) {
 /// appends around this acknowledgement. Then it does not matter that one of them was a heartbeat.
 bool raft_run::accepts_whole_burst(const raft_message& ack) const {
   const auto window = reply_window();
-  return known.has(role::append_refusal) && reply_delay_ < 20ms &&
+  return known.has(role::append_refusal) && reply_delay_ < prompt_reply &&
          std::ranges::all_of(
              arrived_between(ack.from, ack.sent - window, ack.sent),
              [&](const auto* item) { return item->from == ack.to && item->part == role::append; }) &&
@@ -202,6 +208,17 @@ void raft_run::count_votes() {
   }
 }
 
+const raft_message* raft_run::last_heard(const raft_message& request) const {
+  const auto inputs = arrived_between(request.from, {}, request.sent - 1ms);
+  const auto last = std::find_if(inputs.rbegin(), inputs.rend(), [](const auto* item) {
+    return item->part == role::append || item->part == role::vote_request;
+  });
+  const auto* own = term_of(request.from, request.sent - 1ns);
+  if (last == inputs.rend() || (*last)->part != role::append)
+    return nullptr;
+  return own && own->proof->is_campaign() && own->proof->sent > (*last)->arrival ? nullptr : *last;
+}
+
 const term_claim* raft_run::term_of(replica_id replica, instant time) const {
   const auto& claims = terms_[replica.value];
   const auto later =
@@ -239,7 +256,7 @@ bool raft_run::is_stale(const raft_message& append) const {
 bool raft_run::was_refused(const raft_message& append) const {
   if (!known.has(role::append_ack) || !is_stale(append))
     return false;
-  const auto window = std::max<duration>(reply_window(), 100ms);
+  const auto window = wide_reply_window();
   for (const auto& reply : sent_between(append.arrival, never)) {
     if (reply.from != append.to)
       continue;
@@ -262,9 +279,15 @@ bool raft_run::is_new_in_term(put_index put, const raft_message& append) const {
 /// Ids and names of operations are short. But a message of an unknown role, or one with entries of which
 /// none can be read, gets the benefit of any doubt.
 bool raft_run::may_carry(const raft_message& item, put_index put) const {
-  constexpr std::size_t max_id_bytes = 20, max_name_bytes = 6;
   const bool is_obscure = item.part == role::other ||
                           (item.part == role::append && !item.is_heartbeat && item.body->puts.empty());
+  // A snapshot does not show a value that was overwritten.
+  const auto overwrites = [&](put_index other) {
+    return observed.puts[other]->key == observed.puts[put]->key;
+  };
+  if (item.part == role::other && std::ranges::any_of(item.body->puts, overwrites) &&
+      leadership_of(item.from, item.sent))
+    return true;
   return !shows_values || !first_appends[put] || item.body->carries(put) ||
          item.body->undecoded_bytes > (is_obscure ? max_name_bytes : max_id_bytes);
 }
@@ -304,10 +327,8 @@ bool raft_run::may_have(replica_id replica, put_index put, instant time) const {
 }
 
 std::vector<replica_id> raft_run::who_may_have(put_index put, instant time) const {
-  std::vector<replica_id> found;
-  for (std::size_t i = 0; i < observed.replicas; ++i)
-    if (const replica_id replica{static_cast<std::uint16_t>(i)}; may_have(replica, put, time))
-      found.push_back(replica);
+  auto found = observed.replica_ids();
+  std::erase_if(found, [&](replica_id replica) { return !may_have(replica, put, time); });
   return found;
 }
 

@@ -9,6 +9,9 @@ namespace troupe::diagnosis {
 
 using raft_messages = std::vector<const raft_message*>;
 
+/// A replica whose replies take longer does not answer in the turn in which it reads the request.
+inline constexpr duration prompt_reply = std::chrono::milliseconds(20);
+
 /// A real vote, whose term is that of its request.
 struct vote {
   const raft_message* grant;
@@ -60,11 +63,15 @@ class raft_run {
   duration reply_delay() const { return reply_delay_; }
   /// A reply is taken to answer a request that has arrived at most this long before.
   duration reply_window() const;
+  /// Like `reply_window`, for the rules that a single unusually late reply would break.
+  duration wide_reply_window() const;
   /// All requests that a vote or an acknowledgement may answer, newest first.
   raft_messages requests_of(const raft_message& reply, duration window) const;
   /// Whether the protocol's acknowledgement says that entries were accepted, and not only that they arrived.
   bool acks_show_consent() const;
 
+  /// The last append that had reached a candidate. Null if it has taken part in another election since.
+  const raft_message* last_heard(const raft_message& request) const;
   /// The highest term that the replica had shown by then, or null.
   const term_claim* term_of(replica_id replica, instant time) const;
   /// The term that the replica led at that time, as far as its own messages show, or null.

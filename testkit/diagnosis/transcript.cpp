@@ -88,9 +88,9 @@ transcript::transcript(std::size_t replica_count, std::vector<message> messages,
   }
   collect_words();
   for (const message* previous = nullptr; auto& item : peer_messages) {
-    item.body = previous && previous->serial == item.serial
+    item.body = previous && previous->serial == item.serial && !previous->body->has_parts
                     ? previous->body
-                    : std::make_shared<const message_body>(read_body(item.bytes, words_));
+                    : std::make_shared<const message_body>(read_body(item.bytes, words_, item.to));
     previous = &item;
   }
 }
@@ -130,6 +130,20 @@ bool transcript::has_restarted(replica_id replica, instant from, instant until) 
     return event.replica == replica && event.what == process_event::kind::start && event.at > from &&
            event.at <= until;
   });
+}
+
+instant transcript::first_restart() const {
+  const auto found = std::ranges::find_if(events_, [](const process_event& event) {
+    return event.what == process_event::kind::start && event.at > instant{};
+  });
+  return found == events_.end() ? never : found->at;
+}
+
+std::vector<replica_id> transcript::replica_ids() const {
+  std::vector<replica_id> ids;
+  for (std::size_t i = 0; i < replicas; ++i)
+    ids.push_back({static_cast<std::uint16_t>(i)});
+  return ids;
 }
 
 duration transcript::time_awake(replica_id replica, instant from, instant until) const {

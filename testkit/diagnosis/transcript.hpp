@@ -30,6 +30,14 @@ struct process_event {
   instant at;
 };
 
+/// An exit that the simulator has not caused, or an exception that has ended a thread.
+struct crash_event {
+  replica_id replica;
+  instant at;
+  std::string reason;              ///< such as "exited with status 1"; empty if the process goes on
+  std::vector<std::string> output; ///< the lines on its standard error that may describe it
+};
+
 /// One transmission of a client's request.
 struct attempt {
   enum class answer { none, ok, redirect, fail };
@@ -65,6 +73,9 @@ class transcript {
   /// Whether the replica is neither dead nor paused at that time.
   bool is_running(replica_id replica, instant time) const;
   bool has_restarted(replica_id replica, instant from, instant until) const;
+  /// When a replica was first started again; `never` if none was.
+  instant first_restart() const;
+  std::vector<replica_id> replica_ids() const;
   /// The length of the period, without the replica's pauses.
   duration time_awake(replica_id replica, instant from, instant until) const;
   /// The put that has written this value, if it is one of `puts`.
@@ -75,6 +86,7 @@ class transcript {
   std::deque<operation> operations;   ///< in the order of their first attempts
   /// The puts that can be followed through the messages, because their values are long and unique.
   std::vector<const operation*> puts;
+  std::vector<crash_event> crashes; ///< in the order of time; the creator adds them
 
  private:
   void collect_words();

@@ -84,32 +84,45 @@ struct totals {
 /// Uses the same time origin as schedules, traces and HTML reports.
 double seconds_since_start(instant time) { return in_seconds(time - actors::virtual_epoch); }
 
+/// The help for --faults, with only those that this program takes.
+std::string describe_faults(bool is_server) {
+  std::vector<std::string_view> names;
+  for (std::size_t number = 0; number < testkit::chaos::fault_kind_count; ++number)
+    if (const auto kind = static_cast<testkit::chaos::fault_kind>(number); is_server || !is_server_only(kind))
+      names.push_back(to_string(kind));
+  return fmt::format(
+      "Inject only these faults: {}{}", fmt::join(names, ", "),
+      is_server
+          ? ""
+          : ". disk-error and small-disk need --durable. With --replica: loss, delay, reorder, partition, "
+            "pause and kill (for good), which are the default, and crash (with a restart) and duplicate");
+}
+
 void add_chaos_options(CLI::App& app, chaos_options& options) {
   // Both programs parse all options, so that each can explain those of the other. An empty group is hidden.
   const auto* const for_servers = options.server ? "Options" : "";
   const auto* const for_replicas = options.server ? "" : "Options";
-  app.footer("Exit status: 0 if all invariants held, 1 for a violation, 2 for bad input or a write error, "
-             "130 if interrupted.");
+  app.footer(fmt::format("Example: {}\nExit status: 0 if all invariants held, 1 for a violation, 2 for bad "
+                         "input or a write error, "
+                         "130 if interrupted.",
+                         options.server ? "troupe-server-tools chaos --runs 20 --faults crash,partition"
+                                        : "troupe-sim chaos --replica ./3700kvstore --runs 20 --shrink"));
   app.add_option("--seed", options.seed, "Seed of the first run; incremented for each further run")
       ->check(app::uint64_validator());
   app.add_option("--runs", options.runs, "Number of runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
   app.add_option("--jobs", options.jobs,
-                 "Number of parallel runs (default: 1; with --replica, one per core, up to 8)")
+                 fmt::format("Number of parallel runs (default: 1{})",
+                             options.server ? "" : "; with --replica, one per core, up to 8"))
       ->check(CLI::Range(std::size_t{1}, std::size_t{256}));
   app.add_option("--for", options.fault_phase_s,
-                 "Length of the fault phase in seconds of virtual time (default: random, 2 to 20, or 2 to 12 "
-                 "for servers, 2 to 7 with --shards, or 8 to 16 with --replica)")
+                 fmt::format("Length of the fault phase, on virtual time (default: random, {})",
+                             options.server ? "2 to 12, or 2 to 7 with --shards"
+                                            : "2 to 20, or 8 to 16 with --replica"))
       ->check(app::seconds_validator(0.001, 86'400.0));
-  app.add_option(
-         "--faults", options.faults,
-         "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
-         "throttle, transfer, slow-disk, "
-         "membership, with --durable disk-error and small-disk, and for servers also stall, reconnect, "
-         "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade, unmount, copy, silence. With "
-         "--replica: loss, delay, reorder, partition, pause and kill (for good), which are the default, "
-         "and crash (with a restart) and duplicate")
+  app.add_option("--faults", options.faults, describe_faults(options.server))
+      ->type_name("NAME")
       ->delimiter(',');
   if (!options.server)
     add_replica_options(app, options.processes);
@@ -133,16 +146,19 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->capture_default_str();
   app.add_option("--shrink-trials", options.shrink_reruns)->group(""); // the spelling of 0.4.0
   app.add_option("--keep", options.keep,
-                 "Run only these schedule items, as printed by --shrink: f0,f3-7,r12 or none");
+                 "Run only these schedule items, as printed by --shrink: f0,f3-7,r12 or none")
+      ->type_name("ITEMS");
   app.add_option("--history", options.history,
                  "Write the client history of a single run, for troupe-check history. Covers the keys that "
                  "are accessed only by get, put, append, cas and delete")
+      ->type_name("FILE")
       ->group(for_replicas);
   app.add_option("--trace", options.trace,
                  "Write the trace of a single run, or of each failed run, for troupe-trace. With several "
                  "runs or --shrink, the seed is added to the file name. Failed runs also get an HTML report. "
-                 "By default, their traces go to the temporary directory");
-  app.add_option("--html", options.html, "Write an HTML report of a single run");
+                 "By default, their traces go to the temporary directory")
+      ->type_name("FILE");
+  app.add_option("--html", options.html, "Write an HTML report of a single run")->type_name("FILE");
   app.add_flag("--verbose", options.verbose, "Print every event");
 }
 

@@ -46,7 +46,8 @@ int run_drill_files(const drill_arguments& arguments) {
 CLI::App* add_drill_subcommand(CLI::App& app, const std::string& name, int& status) {
   const auto arguments = std::make_shared<drill_arguments>();
   auto* command = app.add_subcommand(name, "Runs drills that control a cluster message by message");
-  command->footer("Exit status: 0 if all expectations were met, 1 if one was not, 2 for bad input.");
+  command->footer("Example: troupe-sim drill --verbose test/drills/figure-7.txt\nExit status: 0 if all "
+                  "expectations were met, 1 if one was not, 2 for bad input.");
   command
       ->add_option("file", arguments->files,
                    "Drill files (see docs/internals/drills.md); - reads standard input")

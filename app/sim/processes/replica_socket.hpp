@@ -27,8 +27,7 @@ class message_splitter {
 };
 /// The course's stream simulator splits at these two bytes, even inside a message.
 inline constexpr std::string_view stream_terminator = "}\n";
-/// Read size of the course's simulators. Longer packets are truncated; longer lines take several reads.
-inline constexpr std::size_t socket_read_bytes = 16'384;
+using course::socket_read_bytes;
 
 /// All operations are non-blocking.
 class replica_socket {

@@ -43,26 +43,37 @@ std::vector<std::string> grade_lines(const run_result& run) {
 struct annotated_trace {
   std::string text;
   web::annotations notes;
+  std::vector<std::uint64_t> last_events{}; ///< for each finding in focus, the id of its last message
 };
 
-/// @param focus  a finding to show with all of its evidence. Without one, each of the run's gets a sentence
+/// @param focus  the findings to show with all of their evidence. Without any, each of the run's gets a
+/// sentence
 annotated_trace trace_of(const process_outcome& outcome, const trace::header& header,
                          const std::optional<course::failure>& failure,
-                         const std::optional<illustrated_finding>& focus) {
+                         const std::vector<illustrated_finding>& focus) {
   annotated_trace result{{}, {.grades = grade_lines(outcome.result)}};
-  std::vector<diagnosis::exhibit> links;
-  const auto add = [&](const std::string& text, const diagnosis::exhibit& link) {
+  std::vector<diagnosis::evidence_item> links;
+  std::vector<std::size_t> titles;
+  const auto add = [&](const std::string& text, const diagnosis::evidence_item& link) {
     result.notes.findings.push_back({text});
     links.push_back(link);
   };
-  for (const auto& found : focus ? std::vector{focus->finding} : outcome.result.analysis.findings)
-    add(fmt::format("{}: {}", title_of(found.broken), found.summary), found.evidence.back());
-  if (focus) {
-    for (const auto& item : focus->finding.evidence)
+  const auto add_title = [&](const diagnosis::finding& found) {
+    add(fmt::format("{}: {}", title_of(found.broken), found.summary),
+        found.broken == diagnosis::rule::crash ? found.evidence.front() : found.evidence.back());
+  };
+  if (focus.empty())
+    std::ranges::for_each(outcome.result.analysis.findings, add_title);
+  for (const auto& [found, code] : focus) {
+    titles.push_back(links.size());
+    add_title(found);
+    for (const auto& item : found.evidence)
       add(caption_of(item), item);
-    result.notes.findings.push_back({std::string(describe(focus->finding.broken).demand)});
-    result.notes.source = format_whole_turns(focus->code);
+    add(std::string(describe(found.broken).demand), {});
+    result.notes.source += format_whole_turns(code);
   }
+  if (const auto omissions = outcome.recording.describe_omissions(); !omissions.empty())
+    add(omissions, {});
   memory_sink buffer;
   trace::recorder recorder(buffer);
   const auto ids =
@@ -70,6 +81,8 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
                                     outcome.recording.start() + outcome.result.stats.elapsed, links);
   for (std::size_t i = 0; i < ids.size(); ++i)
     result.notes.findings[i].event = ids[i];
+  for (const auto title : titles)
+    result.last_events.push_back(ids[title]);
   result.text = format(header) + trace::print(buffer.records());
   return result;
 }
@@ -234,7 +247,8 @@ std::filesystem::path failure_directory() {
 std::string report_failure(const process_outcome& outcome, const trace::header& header,
                            const std::string& stem, const options& opts,
                            const std::optional<illustrated_finding>& cause) {
-  const auto trace = trace_of(outcome, header, outcome.result.stats.first_failure, cause);
+  const auto trace = trace_of(outcome, header, outcome.result.stats.first_failure,
+                              cause ? std::vector{*cause} : std::vector<illustrated_finding>());
   auto text = explanation_of(trace.text) + last_output_of(outcome) + cause_of(outcome.result, cause);
   if (opts.html.empty())
     text += try_to_write("page", stem + ".html", [&](const std::string& path) {
@@ -246,16 +260,22 @@ std::string report_failure(const process_outcome& outcome, const trace::header& 
   return text + write_output(outcome, stem);
 }
 
-std::pair<std::string, std::string> write_finding_files(const process_outcome& outcome,
-                                                        const trace::header& header, const std::string& stem,
-                                                        const illustrated_finding& item) {
-  const auto trace = trace_of(outcome, header, as_failure(item.finding, outcome.recording.start()), item);
-  std::string page;
-  const auto text = try_to_write("page", stem + ".html", [&](const std::string& path) {
+run_page write_run_page(const process_outcome& outcome, const trace::header& header, const std::string& stem,
+                        const std::vector<illustrated_finding>& findings, bool writes_output) {
+  const auto& failure = outcome.result.stats.first_failure;
+  const auto trace = trace_of(
+      outcome, header, failure ? *failure : as_failure(findings.front().finding, outcome.recording.start()),
+      findings);
+  run_page page{.last_events = trace.last_events};
+  page.files = try_to_write("page", stem + ".html", [&](const std::string& path) {
     write_html_report(trace.text, stem, path, trace.notes);
-    page = path;
+    page.path = path;
   });
-  return {page, text + write_output(outcome, stem)};
+  page.files += writes_output ? write_output(outcome, stem) : "";
+  if (failure && !outcome.result.analysis.cause)
+    page.story =
+        explanation_of(trace.text) + last_output_of(outcome) + cause_of(outcome.result, std::nullopt);
+  return page;
 }
 
 std::string save_protocol(const diagnosis::protocol& known) {
@@ -281,9 +301,10 @@ std::string describe_fallback(const options& opts, std::string_view reason) {
 void write_requested_files(const process_outcome& outcome, const trace::header& header, const options& opts,
                            const std::string& replica_traces) {
   const auto& analysis = outcome.result.analysis;
-  const auto cause =
-      analysis.cause ? std::optional(illustrated_finding{*analysis.find(*analysis.cause), {}}) : std::nullopt;
-  const auto [trace, notes] = trace_of(outcome, header, outcome.result.stats.first_failure, cause);
+  const auto cause = analysis.cause ? std::vector{illustrated_finding{*analysis.find(*analysis.cause), {}}}
+                                    : std::vector<illustrated_finding>();
+  const auto [trace, notes, last_events] =
+      trace_of(outcome, header, outcome.result.stats.first_failure, cause);
   if (!opts.trace.empty())
     write_file(opts.trace, trace);
   if (opts.html.empty())

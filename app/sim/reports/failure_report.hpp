@@ -33,11 +33,17 @@ std::string report_failure(const process_outcome& outcome, const trace::header& 
                            const std::string& stem, const options& opts,
                            const std::optional<illustrated_finding>& cause);
 
-/// Writes a page that opens on the finding, and the replicas' output. Returns the path of the page, which is
-/// empty after a write error, and lines as `report_failure` does.
-std::pair<std::string, std::string> write_finding_files(const process_outcome& outcome,
-                                                        const trace::header& header, const std::string& stem,
-                                                        const illustrated_finding& item);
+/// The timeline of one run of a diagnosis.
+struct run_page {
+  std::string path{};  ///< empty if it was not written
+  std::string files{}; ///< lines that name the files, or the write errors
+  std::string story{}; ///< lines that tell what happened, if the run has failed and no rule is the cause
+  std::vector<std::uint64_t> last_events{}; ///< for each finding, the id of its last message in the trace
+};
+
+/// Writes `stem.html`, and perhaps the replicas' output. Precondition: the run has failed, or has findings.
+run_page write_run_page(const process_outcome& outcome, const trace::header& header, const std::string& stem,
+                        const std::vector<illustrated_finding>& findings, bool writes_output);
 /// Writes a file for --protocol. Returns its path, which is empty after a write error.
 std::string save_protocol(const diagnosis::protocol& known);
 

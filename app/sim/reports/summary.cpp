@@ -190,7 +190,7 @@ std::string list_violations(const std::vector<run_result>& results) {
   std::map<diagnosis::rule, std::size_t> counts;
   for (const auto& run : results)
     for (const auto& found : run.analysis.findings)
-      if (is_violation(found.broken))
+      if (describe(found.broken).kind == diagnosis::rule_kind::safety)
         counts[found.broken] += results.size() == 1 ? found.count : 1;
   std::string text;
   for (const auto& [broken, count] : counts)

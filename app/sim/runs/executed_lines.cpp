@@ -15,23 +15,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The first and the last time at which the exhibit's turn can begin. A message takes 25 to 50 µs from its
-/// recorded arrival into the replica's socket.
-std::pair<instant, instant> period_of(const diagnosis::exhibit& item) {
-  return item.when == diagnosis::exhibit::moment::sending ? std::pair(item.at, item.at)
-                                                          : std::pair(item.at + 25us, item.at + 100us);
-}
+/// How long after a message's arrival a replica that is busy or asleep may take its turn.
+constexpr duration max_lateness = 110ms;
 
-std::string read_line(const std::string& path, std::size_t number) {
-  constexpr std::size_t max_bytes = 160;
-  std::string line;
-  if (std::error_code error; std::filesystem::is_regular_file(path, error))
-    for (std::ifstream file(path); number > 0 && std::getline(file, line);)
-      --number;
-  std::string text;
-  for (const char letter : line.substr(0, line.find_last_not_of(" \t\r") + 1))
-    text += letter == '\t' ? "    " : std::string(1, letter);
-  return number == 0 ? printable(text, max_bytes) : "";
+/// The first and the last time at which the cited message's turn can begin. A message takes 25 to 50 µs from
+/// its recorded arrival into the replica's socket.
+std::pair<instant, instant> period_of(const diagnosis::evidence_item& item) {
+  return item.when == diagnosis::evidence_item::moment::sending ? std::pair(item.at, item.at)
+                                                                : std::pair(item.at + 25us, item.at + 100us);
 }
 
 struct line_collector : run_observer {
@@ -45,18 +36,27 @@ struct line_collector : run_observer {
     std::istringstream words(output.substr(marker.size()));
     if (!std::getline(words >> line.number >> line.function >> std::ws, line.path))
       return;
-    line.text = read_line(line.path, line.number);
+    const auto& source =
+        sources.contains(line.path) ? sources[line.path] : sources[line.path] = read_source(line.path);
+    line.text = line.number - 1 < source.size() ? source[line.number - 1] : "";
     const auto is_same = [&](const source_line& other) {
       return other.number == line.number && other.path == line.path;
     };
-    for (auto& [exhibit, lines] : turns)
-      if (const auto [first, last] = period_of(exhibit);
-          exhibit.subject() == replica && first.since_start <= since_start &&
-          since_start <= last.since_start && lines.size() < max_lines && std::ranges::none_of(lines, is_same))
-        lines.push_back(line);
+    for (auto& turn : turns) {
+      const auto [first, last] = period_of(turn.cited);
+      if (turn.cited.subject() != replica || since_start < first.since_start ||
+          since_start > first.since_start + max_lateness)
+        continue;
+      const auto began = beginnings.try_emplace(&turn, since_start).first->second;
+      if (since_start <= std::max(began, last.since_start) && turn.lines.size() < max_lines &&
+          std::ranges::none_of(turn.lines, is_same))
+        turn.lines.push_back(line);
+    }
   }
 
   std::vector<executed_turn> turns;
+  std::map<std::string, std::vector<std::string>> sources; ///< by path
+  std::map<const executed_turn*, duration> beginnings;
   bool is_python = false;
 };
 
@@ -64,7 +64,7 @@ std::vector<std::string> tracer_environment(const std::vector<executed_turn>& tu
                                             instant start, const std::string& directory) {
   std::string periods;
   for (const auto& turn : turns)
-    if (const auto [first, last] = period_of(turn.exhibit); turn.exhibit.subject() == replica)
+    if (const auto [first, last] = period_of(turn.cited); turn.cited.subject() == replica)
       periods += fmt::format(" {} {}", (start.since_start + first.since_start).count(),
                              (start.since_start + last.since_start).count());
   if (periods.empty())
@@ -76,10 +76,26 @@ std::vector<std::string> tracer_environment(const std::vector<executed_turn>& tu
 
 } // namespace
 
+std::vector<std::string> read_source(const std::string& path) {
+  constexpr std::size_t max_line_bytes = 160;
+  constexpr std::uintmax_t max_file_bytes = 4U << 20U;
+  std::vector<std::string> lines;
+  if (std::error_code error; std::filesystem::file_size(path, error) > max_file_bytes)
+    return lines;
+  std::ifstream file(path);
+  for (std::string line; std::getline(file, line);) {
+    std::string text;
+    for (const char letter : line.substr(0, line.find_last_not_of(" \t\r") + 1))
+      text += letter == '\t' ? "    " : std::string(1, letter);
+    lines.push_back(printable(text, max_line_bytes));
+  }
+  return lines;
+}
+
 std::vector<executed_turn> find_executed_lines(const process_outcome& original, process_settings settings,
-                                               const diagnosis::finding& found) {
+                                               const std::vector<diagnosis::evidence_item>& evidence) {
   line_collector collector;
-  for (const auto& item : found.evidence)
+  for (const auto& item : evidence)
     if (item.shows_code)
       collector.turns.push_back({item, {}});
   if (collector.turns.empty() || original.result.plan.mode == run_mode::real)
@@ -89,10 +105,13 @@ std::vector<executed_turn> find_executed_lines(const process_outcome& original, 
   settings.environment = [&](replica_id replica) {
     return tracer_environment(collector.turns, replica, original.recording.start(), directory.path());
   };
-  const auto end = collector.turns.back().exhibit.at.since_start + 1ms;
-  settings.is_cancelled = [&](duration elapsed) {
-    return elapsed > end || (elapsed > 2s && !collector.is_python);
+  const auto end = std::ranges::max(collector.turns, {}, [](const auto& turn) { return turn.cited.at; })
+                       .cited.at.since_start +
+                   max_lateness;
+  settings.is_cancelled = [&, is_late = settings.is_cancelled](duration elapsed) {
+    return elapsed > end || (is_late && is_late(elapsed)) || (elapsed > 2s && !collector.is_python);
   };
+  settings.checks_rules = false;
   bool is_faithful = false;
   settings.on_interrupt = [&](const run_plan&, const course::run_stats& stats, const run_recording& replay) {
     is_faithful = stats.elapsed > end && original.recording.begins_like(replay);

@@ -12,17 +12,20 @@ struct source_line {
   std::string text;       ///< printable; empty if the file cannot be read
 };
 
-/// What a replica ran for one exhibit, from waking up until it waited again.
+/// What a replica ran for one cited message, from waking up until it waited again.
 struct executed_turn {
-  diagnosis::exhibit exhibit;
+  diagnosis::evidence_item cited;
   std::vector<source_line> lines; ///< each once, in the order in which they first ran
 };
 
-/// Returns one turn for each exhibit that shows code. Returns none if the replica is not written in Python,
-/// or if the replay differs from `original`, or is interrupted.
+/// Returns one turn for each cited message that shows code. Returns none if the replica is not written in
+/// Python, or if the replay differs from `original`, or is interrupted.
 /// @param settings  those of `original`
 std::vector<executed_turn> find_executed_lines(const process_outcome& original, process_settings settings,
-                                               const diagnosis::finding& found);
+                                               const std::vector<diagnosis::evidence_item>& evidence);
+
+/// The printable lines of a source file. Empty if it cannot be read, or is too large for one.
+std::vector<std::string> read_source(const std::string& path);
 
 /// The text of executed_lines.py.
 std::string_view line_tracer();

@@ -18,13 +18,15 @@ def install():
     with open(os.environ["TROUPE_VIRTUAL_TIME"], "rb") as state:
         memory = mmap.mmap(state.fileno(), offset + 8, access=mmap.ACCESS_READ)
     library = os.path.dirname(os.__file__)
-    turn = {"time": None, "lines": None}
+    turn = {"time": None, "before": 0, "lines": None}
 
     def on_line(frame, event, _):
         now = memory[offset:offset + 8]
         if now != turn["time"]:
             time = struct.unpack("q", now)[0]
-            turn.update(time=now, lines=set() if any(first <= time <= last for first, last in periods) else None)
+            # A replica that is busy or asleep takes its turn after the period.
+            is_wanted = any(first <= time and (time <= last or turn["before"] < first) for first, last in periods)
+            turn.update(time=now, before=time, lines=set() if is_wanted else None)
         if turn["lines"] is not None and event == "line":
             line = (frame.f_lineno, frame.f_code.co_name, frame.f_code.co_filename)
             if line not in turn["lines"]:

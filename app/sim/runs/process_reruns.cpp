@@ -26,7 +26,7 @@ duration horizon_of(const course::scenario& config, course::failure_kind kind) {
 
 process_reruns::process_reruns(const run_result& original, const process_settings& settings, std::size_t jobs,
                                duration time_limit, std::function<void()> on_rerun)
-    : plan_(original.plan), cause_(original.analysis.cause), settings_(settings), jobs_(jobs),
+    : plan_(original.plan), cause_(original.analysis.violated_cause()), settings_(settings), jobs_(jobs),
       deadline_(std::chrono::steady_clock::now() + time_limit), on_rerun_(std::move(on_rerun)) {}
 
 bool process_reruns::is_out_of_time() const {
@@ -62,7 +62,7 @@ process_reruns::first_failing(const std::vector<course::scenario>& candidates, c
     });
     const std::lock_guard lock(mutex);
     if (outcome && outcome->result.stats.first_failure && outcome->result.stats.first_failure->kind == kind &&
-        outcome->result.analysis.cause == cause_ && index < end) {
+        outcome->result.analysis.violated_cause() == cause_ && index < end) {
       first = hit{index, outcome->as_failed_run()};
       end = index;
     }
@@ -76,9 +76,11 @@ process_reruns::first_failing(const std::vector<course::scenario>& candidates, c
 
 std::optional<process_outcome> try_transport(std::string_view name, const process_settings& settings) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
-  const process_settings limited{settings.replica, settings.guard, settings.stop_fd, {}, [&](duration) {
-                                   return std::chrono::steady_clock::now() >= deadline;
-                                 }};
+  const process_settings limited{
+      settings.replica, settings.guard, settings.stop_fd, {}, [&](duration elapsed) {
+        return std::chrono::steady_clock::now() >= deadline ||
+               (settings.is_cancelled && settings.is_cancelled(elapsed));
+      }};
   course::scenario probe;
   set_transport(probe, name);
   probe.replicas = 5;

@@ -5,6 +5,7 @@
 #include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/cost_model.hpp"
 #include "testkit/course/history_hash.hpp"
+#include "testkit/diagnosis/error_output.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -144,10 +145,13 @@ class process_run final : process_listener {
   void on_output(replica_id replica, output_stream stream, const std::string& line) override {
     observer_.on_replica_output(replica, cluster_->now() - start_, line);
     recording_.add_output(replica, stream, line, cluster_->now());
+    if (stream == output_stream::standard_error && diagnosis::reports_dead_thread(line))
+      note_crash(replica, "");
   }
   void on_exit(replica_id replica, const std::string& reason) override {
     hash_.add('e', cluster_->now(), replica, reason);
     recording_.add_note("crash", replica, reason, cluster_->now());
+    note_crash(replica, reason);
     simulation_.on_exit(replica, reason, cluster_->now());
   }
   void on_send_blocked(replica_id replica) override {
@@ -158,6 +162,12 @@ class process_run final : process_listener {
     // Only the course's simulator waits for its replicas to exit.
     if (!is_stopping_ || scenario_.checks == course::check_set::course)
       simulation_.on_hang(replica, kind, reason, cluster_->now());
+  }
+
+  /// A replica that is being stopped may well fail on its closed socket.
+  void note_crash(replica_id replica, const std::string& reason) {
+    if (!is_stopping_ && simulation_.is_alive(replica))
+      recording_.add_crash(replica, reason, cluster_->now());
   }
 
   /// An action can call back into this class, so the list is taken first.
@@ -213,7 +223,8 @@ class process_run final : process_listener {
     if (const auto verdict = course::grade(scenario_, stats); !stats.first_failure && !verdict.passed())
       stats.first_failure = {course::failure_kind::failed_check, no_replica, verdict.failed_checks.front(),
                              start_ + stats.elapsed};
-    auto analysis = analyze(recording_, scenario_, stats, settings_);
+    auto analysis =
+        settings_.checks_rules ? analyze(recording_, scenario_, stats, settings_) : diagnosis::analysis();
     if (const auto forbidden = diagnosis::rule_named(scenario_.fails_on);
         forbidden && analysis.find(*forbidden)) {
       stats.first_failure = as_failure(*analysis.find(*forbidden), start_);
@@ -255,7 +266,7 @@ course::failed_run process_outcome::as_failed_run() const {
 
 course::failed_run process_outcome::as_broken_rule() const {
   auto run = as_failed_run();
-  if (const auto cause = result.analysis.cause) {
+  if (const auto cause = result.analysis.violated_cause()) {
     run.scenario.fails_on = describe(*cause).name;
     run.failure = as_failure(*result.analysis.find(*cause), recording.start());
     run.failed_after = run.failure.at - recording.start();

@@ -29,6 +29,7 @@ struct process_settings {
   std::function<std::unique_ptr<course::adversary>()> make_adversary = {};
   diagnosis::protocol protocol = {};
   bool recognizes_protocol = true; ///< whether each run completes `protocol` for itself
+  bool checks_rules = true;        ///< if not, the caller calls `analyze` once it knows the protocol
 };
 
 struct process_outcome {

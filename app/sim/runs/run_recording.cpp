@@ -2,27 +2,38 @@
 
 #include "actors/trace/context.hpp"
 #include "app/sim/runs/run_tracer.hpp"
+#include "testkit/diagnosis/error_output.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
 #include <ostream>
 #include <tuple>
+#include <unordered_map>
 
 namespace troupe::sim {
 
 namespace {
 
-/// The name of a message's role; empty if it has none.
-std::string_view role_of(const diagnosis::protocol& known, replica_id from, replica_id to,
-                         std::string_view bytes) {
-  if (course::is_client(from) || course::is_client(to))
-    return {};
+/// How long before its end a replica prints the error, or takes to print one, at most.
+constexpr duration max_error_time = std::chrono::milliseconds(200);
+constexpr std::size_t max_error_lines = 2'000;
+
+/// Adds the role and the term as the rules read them. The tracer guesses the term only if they know none.
+observed_message interpreted(const diagnosis::protocol& known, observed_message observed) {
+  observed.guesses_term = !known.has_term(diagnosis::role::append);
+  if (course::is_client(observed.from) || course::is_client(observed.to))
+    return observed;
   diagnosis::message item;
-  item.from = from;
-  item.to = to;
-  item.body = std::make_shared<const diagnosis::message_body>(diagnosis::read_body(bytes));
-  const auto part = known.interpret(item).part;
-  return part == diagnosis::role::other ? "" : to_string(part);
+  item.from = observed.from;
+  item.to = observed.to;
+  item.body =
+      std::make_shared<const diagnosis::message_body>(diagnosis::read_body(observed.bytes, {}, observed.to));
+  const auto meaning = known.interpret(item);
+  observed.role = meaning.part == diagnosis::role::other ? "" : to_string(meaning.part);
+  if (meaning.term >= 0)
+    observed.term = static_cast<std::uint64_t>(*meaning.term);
+  observed.guesses_term = observed.guesses_term && !meaning.term;
+  return observed;
 }
 
 } // namespace
@@ -50,11 +61,10 @@ void run_recording::add_output(replica_id replica, output_stream stream, std::st
   add(output_, {0, at, "output", replica, std::move(line), std::nullopt, never, stream});
 }
 
-std::vector<std::uint64_t> run_recording::write_trace(trace::recorder& recorder,
-                                                      const diagnosis::protocol& known,
-                                                      const std::optional<course::failure>& failure,
-                                                      instant end,
-                                                      const std::vector<diagnosis::exhibit>& evidence) const {
+std::vector<std::uint64_t>
+run_recording::write_trace(trace::recorder& recorder, const diagnosis::protocol& known,
+                           const std::optional<course::failure>& failure, instant end,
+                           const std::vector<diagnosis::evidence_item>& evidence) const {
   std::vector<std::uint64_t> ids(evidence.size());
   std::vector<const entry*> sorted;
   for (const auto* list : {&messages_, &notes_, &output_})
@@ -71,16 +81,16 @@ std::vector<std::uint64_t> run_recording::write_trace(trace::recorder& recorder,
     if (item->at < begin)
       continue;
     if (item->to)
-      tracer.record_message({item->from, *item->to, item->text, item->label, item->at, item->arrival,
-                             role_of(known, item->from, *item->to, item->text)});
+      tracer.record_message(
+          interpreted(known, {item->from, *item->to, item->text, item->label, item->at, item->arrival}));
     else
       tracer.record_note(item->label, item->from, item->text, item->at);
     for (std::size_t i = 0; i < evidence.size(); ++i)
-      if (item->to == evidence[i].to && item->serial == evidence[i].serial)
+      if (item->to == evidence[i].to && item->serial == evidence[i].serial && item->serial != 0)
         ids[i] = trace::current.cause;
   }
   const bool is_broken_rule = failure && failure->kind == course::failure_kind::broken_rule;
-  const trace::context_scope scope({.cause = is_broken_rule && !ids.empty() ? ids.back() : 0});
+  const trace::context_scope scope({.cause = is_broken_rule && !ids.empty() ? ids.front() : 0});
   if (failure)
     tracer.record_violation(failure->replica, to_string(*failure), failure->at, failure->mid);
   recorder.end(sorted.empty() ? end : std::max(end, sorted.back()->at));
@@ -100,15 +110,105 @@ diagnosis::transcript run_recording::to_transcript(std::size_t replicas) const {
          {std::pair("start", start), {"crash", crash}, {"pause", pause}, {"resume", resume}})
       if (note.label == label)
         events.push_back({kind, note.from, relative(note.at)});
-  return {replicas, std::move(messages), std::move(events)};
+  diagnosis::transcript run(replicas, std::move(messages), std::move(events));
+  for (const auto& crash : crashes_)
+    run.crashes.push_back({crash.from, relative(crash.at), crash.text, error_output_of(crash)});
+  return run;
+}
+
+/// A process prints its error before it exits. The line that tells of a thread's end comes first.
+std::vector<std::string> run_recording::error_output_of(const entry& crash) const {
+  const bool is_thread = crash.text.empty();
+  std::vector<std::string> lines;
+  for (auto line = std::ranges::lower_bound(output_.entries, crash.at - max_error_time, {}, &entry::at);
+       line != output_.entries.end() && line->at <= crash.at + max_error_time; ++line) {
+    if (line->from != crash.from || line->stream != output_stream::standard_error ||
+        (is_thread && line->number < crash.number))
+      continue;
+    if (is_thread && !lines.empty() && diagnosis::reports_dead_thread(line->text))
+      break;
+    lines.push_back(line->text);
+  }
+  lines.erase(lines.begin(), lines.end() - std::min(std::ssize(lines), std::ptrdiff_t{max_error_lines}));
+  return lines;
+}
+
+void run_recording::add_crash(replica_id replica, std::string reason, instant at) {
+  constexpr std::size_t max_dead_threads = 100;
+  // In some languages, the main thread's error reads like that of any other.
+  if (!reason.empty())
+    std::erase_if(crashes_, [&](const entry& item) {
+      return item.from == replica && item.text.empty() && at - item.at <= max_error_time;
+    });
+  if (!reason.empty() || crashes_.size() < max_dead_threads)
+    crashes_.push_back({count_, at, "crash", replica, std::move(reason)});
+}
+
+void run_recording::shorten_retry_loops(const std::set<std::uint64_t>& kept) {
+  constexpr std::size_t max_attempts = 6;
+  struct attempt {
+    const entry* request;
+    std::size_t number;
+  };
+  std::vector<const entry*> sorted;
+  for (const auto& item : messages_.entries)
+    if (course::is_client(item.from) || course::is_client(*item.to))
+      sorted.push_back(&item);
+  std::ranges::sort(sorted, {}, &entry::serial);
+  std::unordered_map<std::string_view, attempt> open; // by MID
+  std::vector<bool> is_omitted(count_ + 1);
+  for (const entry* previous = nullptr; const auto* item : sorted) {
+    const auto* reply = std::exchange(previous, item);
+    if (!course::is_client(item->from))
+      continue;
+    const bool is_retry = reply && reply->to == item->from && reply->at == item->at &&
+                          trace::peek_member(reply->text, "type") != "ok";
+    const auto rejected =
+        is_retry ? open.extract(trace::peek_member(reply->text, "MID")) : decltype(open)::node_type();
+    const auto number = rejected && !rejected.key().empty() ? rejected.mapped().number : 0;
+    open[trace::peek_member(item->text, "MID")] = {item, number + 1};
+    if (number > max_attempts && !kept.contains(reply->serial) &&
+        !kept.contains(rejected.mapped().request->serial))
+      is_omitted[reply->number] = is_omitted[rejected.mapped().request->number] = true;
+  }
+  omitted_retries_ +=
+      std::erase_if(messages_.entries, [&](const entry& item) { return is_omitted[item.number]; }) / 2;
+}
+
+void run_recording::shorten_output(const std::vector<instant>& moments) {
+  constexpr std::ptrdiff_t lines_before = 500, lines_after = 100;
+  auto& lines = output_.entries;
+  std::vector<bool> is_kept(count_ + 1);
+  for (const auto moment : moments) {
+    const auto next = std::ranges::upper_bound(lines, moment, {}, &entry::at);
+    std::for_each(next - std::min(lines_before, next - lines.begin()),
+                  next + std::min(lines_after, lines.end() - next),
+                  [&](const entry& line) { is_kept[line.number] = true; });
+  }
+  omitted_lines_ += std::erase_if(lines, [&](const entry& line) { return !is_kept[line.number]; });
+}
+
+std::string run_recording::describe_omissions() const {
+  return omitted_retries_ + omitted_lines_ == 0
+             ? ""
+             : fmt::format("This page leaves out {} retries in loops, and {} lines of output.",
+                           omitted_retries_, omitted_lines_);
 }
 
 bool run_recording::begins_like(const run_recording& other) const {
-  const auto is_same = [](const entry& a, const entry& b) {
-    return a.at == b.at && a.to == b.to && a.text == b.text;
+  const auto is_peer_message = [](const entry& item) {
+    return !course::is_client(item.from) && !course::is_client(*item.to);
   };
-  return std::ranges::mismatch(other.messages_.entries, messages_.entries, is_same).in1 ==
-         other.messages_.entries.end();
+  auto own = messages_.entries.begin();
+  for (const auto& item : other.messages_.entries) {
+    if (!is_peer_message(item))
+      continue;
+    own = std::find_if(own, messages_.entries.end(), is_peer_message);
+    if (own == messages_.entries.end() || own->at != item.at || own->to != item.to || own->text != item.text)
+      return false;
+    ++own;
+  }
+  return true;
 }
 
 void run_recording::write_output(std::ostream& out) const {

@@ -27,16 +27,27 @@ class run_recording {
   /// @param event  see run_tracer::record_note; must have static storage duration
   void add_note(std::string_view event, replica_id replica, std::string text, instant at);
   void add_output(replica_id replica, output_stream stream, std::string line, instant at);
+  /// @param reason  of an exit that the simulator has not caused; empty if the last output tells of a dead
+  /// thread
+  void add_crash(replica_id replica, std::string reason, instant at);
+
+  /// Keeps only the first attempts and the last of each request, and the messages with these serials.
+  void shorten_retry_loops(const std::set<std::uint64_t>& kept);
+  /// Keeps only the output around these moments.
+  void shorten_output(const std::vector<instant>& moments);
+  /// A sentence about what those two have removed; empty if that is nothing.
+  std::string describe_omissions() const;
 
   /// Writes everything in the order of time, then the failure, and ends the trace.
-  /// Returns the id of each exhibit's record. The last is the cause of a failure that is a broken rule.
+  /// Returns the id of each cited message's record. The first is the cause of a failure that is a broken
+  /// rule.
   std::vector<std::uint64_t> write_trace(trace::recorder& recorder, const diagnosis::protocol& known,
                                          const std::optional<course::failure>& failure, instant end,
-                                         const std::vector<diagnosis::exhibit>& evidence = {}) const;
+                                         const std::vector<diagnosis::evidence_item>& evidence = {}) const;
   /// The result refers to this recording.
   diagnosis::transcript to_transcript(std::size_t replicas) const;
   bool has_all_messages() const { return messages_.dropped == 0 && notes_.dropped == 0; }
-  /// Whether the other recording's messages are the first of this one, at the same times.
+  /// Whether the other recording's messages between replicas are the first of this one, at the same times.
   bool begins_like(const run_recording& other) const;
   /// Writes the output of all replicas, each line with its time and replica.
   void write_output(std::ostream& out) const;
@@ -65,12 +76,16 @@ class run_recording {
     std::uint64_t dropped = 0;
   };
   void add(bounded_list& list, entry item);
+  std::vector<std::string> error_output_of(const entry& crash) const;
 
   instant start_;
   std::uint64_t count_ = 0;
   bounded_list messages_{std::size_t{256} << 20U};
   bounded_list notes_{std::size_t{16} << 20U};
   bounded_list output_{std::size_t{128} << 20U};
+  std::vector<entry> crashes_;
+  std::size_t omitted_retries_ = 0;
+  std::size_t omitted_lines_ = 0;
 };
 
 } // namespace troupe::sim

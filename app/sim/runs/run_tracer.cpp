@@ -34,8 +34,8 @@ std::string content_of(const observed_message& message, const message_fields& fi
   writer.object([&] {
     if (!fields.leader.empty() && !course::is_client(message.from))
       text_member("leader", fields.leader);
-    if (fields.term)
-      writer.member("term", *fields.term);
+    if (const auto term = message.guesses_term ? fields.term : message.term)
+      writer.member("term", *term);
     if (!message.role.empty())
       writer.member("role", message.role);
     if (fields.value && has_client)

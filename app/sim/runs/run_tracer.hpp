@@ -6,6 +6,7 @@
 #include "protocol/types.hpp"
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,6 +21,8 @@ struct observed_message {
   instant sent;
   instant arrival = never; ///< `never` if it is dropped, or if the time is not known
   std::string_view role{}; ///< in the replicas' protocol, such as `append`; empty if it was not recognized
+  std::optional<std::uint64_t> term{}; ///< according to that protocol
+  bool guesses_term = true;            ///< from the names of the fields, instead
 };
 
 class run_tracer {

@@ -65,9 +65,32 @@ struct raft_state {
   }
 };
 
+/// The role of a foreign replica according to the member `leader`, which Maelstrom's messages lack.
+std::string claimed_role(const std::string& replica, const raft_state& state) {
+  return state.leader.empty()      ? "running"
+         : state.leader == replica ? "leader"
+         : state.leader == "FFFF"  ? "leaderless"
+                                   : "follower";
+}
+
+/// The role of a foreign replica as the rules see it: it leads once it sends appends, whatever `leader` says.
+std::string role_by_protocol(const trace_record& message, const std::string& part, const raft_state& before,
+                             const raft_state& state) {
+  if (part == "append")
+    return "leader";
+  if (part == "vote_request" || part == "pre_vote_request")
+    return part == "vote_request" ? "candidate" : "pre_candidate";
+  const auto claimed = claimed_role(message.from, state);
+  const bool is_active = before.role == "leader" || before.role.ends_with("candidate");
+  const bool has_yielded = part == "vote" || part == "append_ack" || state.term > before.term ||
+                           (state.leader != before.leader && claimed != "leader");
+  return is_active && !has_yielded ? before.role : claimed == "leader" ? "running" : claimed;
+}
+
 class state_table {
  public:
-  explicit state_table(tables& out) : tables_(out) {}
+  /// @param knows_roles  whether the messages of foreign replicas say which are appends
+  state_table(tables& out, bool knows_roles) : tables_(out), knows_roles_(knows_roles) {}
 
   void add(std::int64_t row, const trace_record& record) {
     auto& state = states_[record.replica];
@@ -80,15 +103,14 @@ class state_table {
     const auto [position, is_new] = states_.try_emplace(message.from);
     auto& state = position->second;
     const auto before = state;
-    state.apply(trace::parse(message.content));
+    const auto content = trace::parse(message.content);
+    state.apply(content);
+    if (content["role"].text == "pre_vote_request") // it has the next term
+      state.term = before.term;
     // The viewer adds up the differences between terms, which must therefore be exact in JavaScript.
     state.term = std::min(state.term, std::uint64_t{1} << 50U);
-    if (state.leader.empty()) // Maelstrom's messages have no `leader`
-      state.role = "running";
-    else
-      state.role = state.leader == message.from ? "leader"
-                   : state.leader == "FFFF"     ? "leaderless"
-                                                : "follower";
+    state.role = knows_roles_ ? role_by_protocol(message, content["role"].text, before, state)
+                              : claimed_role(message.from, state);
     if (is_new || state != before)
       put(row, message.from, state);
   }
@@ -116,6 +138,7 @@ class state_table {
   }
 
   tables& tables_;
+  bool knows_roles_;
   std::map<std::string, raft_state> states_;
   column row_{"state_row"};
   column replica_{"state_replica"};
@@ -252,7 +275,10 @@ void add_rows(tables& out, const trace::timeline& timeline) {
 }
 
 void add_states(tables& out, const trace::timeline& timeline) {
-  state_table states(out);
+  state_table states(out, out.is_foreign &&
+                              std::ranges::any_of(timeline.records(), [](const trace_record& record) {
+                                return record.content.find(R"("role":"append")") != std::string::npos;
+                              }));
   log_table logs(out);
   column applied_row{"applied_row"}, applied_replica{"applied_replica"}, applied_index{"applied_index"};
   for (const auto& record : timeline.records()) {

@@ -24,7 +24,7 @@ export async function openPage(browser: Browser, url: string, size = { width: 14
   page.on("request", (request) => requests.push(request.url()));
   const startTime = performance.now();
   await page.goto(url);
-  await page.waitForSelector("body[data-ready]", { timeout: 60_000 });
+  if (!url.includes("/index.html")) await page.waitForSelector("body[data-ready]", { timeout: 60_000 });
   await waitForRender(page);
   return { page, errors, requests, ready_ms: performance.now() - startTime };
 }

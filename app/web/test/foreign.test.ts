@@ -34,7 +34,7 @@ function runThatLosesAWrite(): Report {
   return run.report("lost-write", 4100);
 }
 
-function modelOf(report: Report): Promise<Trace> {
+function modelOf(report: Pick<Report, "url">): Promise<Trace> {
   const html = readFileSync(new URL(report.url), "utf8");
   return Trace.read((name) => new RegExp(`id="${name}">([^<]*)<`).exec(html)![1]);
 }
@@ -86,6 +86,43 @@ test("the page of a finding opens on its evidence, and has the source lines", ()
     assert.match((await page.textContent("#source pre"))!, /stored\[self\.majority\]/);
     assert.match(await text(page, "#grades"), /\d+ messages, \d+ failure/);
   });
+});
+
+test("a candidate that names itself in `leader` is drawn as a candidate", async () => {
+  const url = pageOfFailure("test/app/replicas/variant.py", "diagnose --replica ./double-vote+names-itself --seed 1 --only rival-candidates");
+  const bands = (await modelOf({ url })).states.bands.flat();
+  assert.ok(bands.some((band) => band.role === "candidate"));
+  assert.equal(bands.filter((band) => band.role === "leader" && band.term === 1).length, 1);
+});
+
+test("the page of a diagnosis marks the faulty line, and leads to all of the evidence", async () => {
+  const timeline = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./mine --seed 1 --only long-old-log,simple-1");
+  const { page, errors, requests } = await openPage(browser, new URL("index.html", timeline).href, laptop);
+  assert.equal(requests.length, 1);
+  assert.match(await text(page, "#scenarios"), /simple-1.*tier \d.*passed/);
+  await page.click('#findings a[href="#line-1"]');
+  assert.ok(await isInSight(page, "#line-1"));
+  assert.match((await page.locator("#finding-1 mark").allTextContents()).join(), /stored\[self\.majority\]/);
+  const numbers = (await page.locator("#finding-1 details[open] .source > *").allTextContents()).map((line) => parseInt(line)).filter(Number.isFinite);
+  assert.deepEqual(numbers, [...numbers].sort((a, b) => a - b));
+  const times = (await page.locator("#finding-1 .evidence td:first-child").allTextContents()).map(parseFloat);
+  await page.click("#finding-1 a.timeline");
+  await page.waitForSelector("body[data-ready]");
+  await waitForRender(page);
+  const view = new URLSearchParams(new URL(page.url()).hash.slice(1));
+  assert.ok(times.length > 2 && times.every((time) => time > Number(view.get("from")) && time < Number(view.get("to"))));
+  assert.match(await text(page, "#details .content"), /"type": "ok"/);
+  assert.match((await labelsOf(page)).join(), /append_reply/);
+  assert.deepEqual(errors, []);
+  await page.close();
+});
+
+test("the page of a diagnosis shows a replica's text as text", async () => {
+  const timeline = pageOfFailure("test/app/replicas/variant.py", "diagnose --replica ./two-crashes --seed 1 --only calibration");
+  const { page } = await openPage(browser, new URL("index.html", timeline).href);
+  assert.match(await text(page, "#finding-1"), /KeyError: '<script>alert\(1\)<\/script>'/);
+  assert.equal(await page.locator("script").count(), 0);
+  await page.close();
 });
 
 test("a loop of retries is one operation, of which only the ends are drawn", async () => {

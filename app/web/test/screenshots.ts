@@ -30,6 +30,8 @@ await violation.page.screenshot({ path: join(folder, "violation.png") });
 
 const flaky = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./replica.py --seed 1 --only conflicting-follower");
 await (await openPage(browser, flaky, size)).page.screenshot({ path: join(folder, "flaky.png") });
+const diagnosis = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./replica.py --seed 1 --verbose");
+await (await openPage(browser, new URL("index.html", diagnosis).href, { width: 1100, height: 1040 })).page.screenshot({ path: join(folder, "diagnosis.png") });
 
 // Run a cluster for 90 seconds, during which the leader is killed and restarted.
 const cluster = await Cluster.start();

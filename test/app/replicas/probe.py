@@ -33,6 +33,16 @@ def ping():
     return "pong"
 
 
+def spawned_event():
+    """The child is a new program, so it maps the event's semaphores at other addresses."""
+    program = """import multiprocessing, time
+context = multiprocessing.get_context("spawn")
+event, start = context.Event(), time.time()
+context.Process(target=exec, args=("import time; time.sleep(1); event.set()", {"event": event})).start()
+print(event.wait(5), round(time.time() - start))"""
+    return subprocess.check_output([sys.executable, "-c", program], text=True).strip()
+
+
 def attempt(function, *args):
     try:
         return function(*args)

@@ -183,13 +183,25 @@ TEST_CASE("a failed cas is an observation, a failed read is ignored, and a timeo
         verdict::not_linearizable);
 }
 
+TEST_CASE("Jepsen's history.txt is read, and so is a whole log with any prefix") {
+  for (const std::string prefix : {"", "INFO [2021-02-03 10:11:12,345] jepsen worker 0 - jepsen.print ",
+                                   "2021-02-03 10:11:12,345{GMT}\tINFO\t[jepsen worker 0] jepsen.util: "}) {
+    auto text = prefix.empty() ? "" : prefix + "Running test:\n{:concurrency 5 :db :none\n";
+    for (const auto* line :
+         {"0\t:invoke\t:write\t1", "0\t:ok\t:write\t1", "1\t:invoke\t:read\tnil", "1\t:ok\t:read\t2"})
+      text += prefix + line + '\n';
+    CHECK(check(read(text)).verdict == verdict::not_linearizable);
+  }
+}
+
 TEST_CASE("nemesis operations are skipped") {
   CHECK(read(jepsen(":nemesis\t:info\t:start\tnil") + jepsen("0\t:invoke\t:read\tnil")).size() == 1);
 }
 
 TEST_CASE("malformed Jepsen log lines are rejected with a specific error") {
   const auto invoke = jepsen("0\t:invoke\t:write\t1");
-  CHECK(fails_with(invoke + "INFO  jepsen.core - 0\t:ok\t:write\t1", "2: is not a line of jepsen.util"));
+  CHECK(fails_with(invoke + "INFO  jepsen.util - \t:ok\t:write\t1", "2: has no process"));
+  CHECK(fails_with("0\t:invoke\t:write\t1\nrubbish", "2: has no process"));
   CHECK(fails_with(invoke + jepsen("0\t:done\t:write\t1"),
                    "2: \":done\" is none of :invoke, :ok, :fail and :info"));
   CHECK(fails_with(invoke + jepsen("0\t:ok\t:put\t1"), "2: \":put\" is neither :read nor :write nor :cas"));
@@ -308,7 +320,7 @@ TEST_CASE("the format is detected from the first line unless specified") {
   CHECK(history::detect_format(jepsen("0")) == format::jepsen);
   for (const char* text : {"", "\n", "{", "{}", "[", "x", "INFO jepsen.core - 0"})
     CHECK(!history::detect_format(text));
-  CHECK(parse_error("{}", format::jepsen).find("1: is not a line of jepsen.util") == 0);
+  CHECK(parse_error("{}", format::jepsen).find("1: no operations") == 0);
   CHECK(parse_error("{}", format::troupe) == "1: op is missing");
   CHECK(parse_error("{}", format::edn) == "1: :type is missing");
 }

@@ -1,109 +1,8 @@
-// Tests the rules at their edges, with runs that are written message by message.
+// Tests the rules that follow values, and their safeguards against false accusations.
 
-#include "testkit/course/client_pool.hpp"
-#include "testkit/diagnosis/analysis.hpp"
+#include "test/testkit/diagnosis/written_run.hpp"
 
-#include <doctest/doctest.h>
-#include <fmt/format.h>
-
-namespace troupe::test::rules_test {
-
-namespace {
-
-using namespace std::chrono_literals;
-using peers = std::initializer_list<int>;
-
-/// Five replicas. A message takes 0.1 ms, and the next one is sent when it has arrived.
-class written_run {
- public:
-  static constexpr int client = course::first_client;
-
-  void send(int from, int to, std::string_view type, const std::string& members) {
-    const auto& bytes = texts_.emplace_back(fmt::format(R"({{"dst":"","type":"{}",{}}})", type, members));
-    messages_.push_back({messages_.size(),
-                         {static_cast<std::uint16_t>(from)},
-                         {static_cast<std::uint16_t>(to)},
-                         now_,
-                         now_ + 100us,
-                         "sent",
-                         bytes});
-    now_ = now_ + 110us;
-  }
-  void send(int from, int to, std::string_view type, int term) {
-    send(from, to, type, fmt::format(R"("term":{})", term));
-  }
-  void wait() { now_ = now_ + 1s; }
-
-  void elect(int candidate, int term, peers voters) {
-    wait();
-    for (const int voter : voters) {
-      send(candidate, voter, "ask", term);
-      send(voter, candidate, "vote", term);
-    }
-  }
-  void offer(int leader, int term, int follower, std::string_view value) {
-    send(leader, follower, "append", fmt::format(R"("term":{},"entries":["{}"])", term, value));
-  }
-  void replicate(int leader, int term, peers followers, std::string_view value) {
-    wait();
-    for (const int follower : followers) {
-      offer(leader, term, follower, value);
-      send(follower, leader, "accepted", term);
-    }
-  }
-  void put(int replica, std::string_view value) {
-    send(client, replica, "put", fmt::format(R"("MID":"M{0}","key":"k","value":"{0}")", value));
-  }
-  void acknowledge(int replica, std::string_view value) {
-    send(replica, client, "ok", fmt::format(R"("MID":"M{}")", value));
-  }
-  void store(int leader, int term, peers followers, std::string_view value) {
-    put(leader, value);
-    replicate(leader, term, followers, value);
-    acknowledge(leader, value);
-  }
-  void ask(int replica) { send(client, replica, "get", R"("MID":"G","key":"k")"); }
-  void answer(int replica, std::string_view value) {
-    send(replica, client, "ok", fmt::format(R"("MID":"G","value":"{}")", value));
-  }
-
-  diagnosis::analysis analyze(const course::scenario& scenario = {}, course::run_stats stats = {}) const {
-    const auto protocol = diagnosis::parse_protocol(R"({
-      "vote_request": [{"type": "ask", "term": "term"}], "vote": [{"type": "vote", "term": "term"}],
-      "append": [{"type": "append", "term": "term", "entries": "entries"}],
-      "append_ack": [{"type": "accepted", "term": "term"}]})",
-                                                    "test");
-    stats.elapsed = now_.since_start;
-    stats.first_failure = {course::failure_kind::wrong_value, no_replica, "", now_, "G"};
-    return diagnosis::analyze({5, messages_, {}}, protocol, scenario, stats);
-  }
-
-  /// The names of the broken rules. The one that has led to the get's answer is followed by `!`.
-  std::string verdict() const {
-    const auto result = analyze();
-    CHECK_FALSE(result.unchecked.contains(diagnosis::rule::vote_for_stale_log));
-    std::string text;
-    for (const auto& found : result.findings)
-      text += fmt::format("{}{}{}", text.empty() ? "" : " ", describe(found.broken).name,
-                          result.cause == found.broken ? "!" : "");
-    return text;
-  }
-
- private:
-  std::deque<std::string> texts_;
-  std::vector<diagnosis::message> messages_;
-  instant now_;
-};
-
-/// 0000 leads term 1, and all have "oldvalue".
-struct first_term : written_run {
-  first_term() {
-    elect(0, 1, {1, 2, 3, 4});
-    store(0, 1, {1, 2, 3, 4}, "oldvalue");
-  }
-};
-
-} // namespace
+namespace troupe::test::diagnosis_test {
 
 TEST_CASE_FIXTURE(first_term, "rules: the paper's Figure 8 breaks none") {
   elect(0, 2, {1, 2, 3, 4}); // (a)
@@ -177,6 +76,8 @@ TEST_CASE_FIXTURE(first_term, "rules: an answer is not stale if another order of
   }
   SUBCASE("an unanswered put has the value") {
     put(0, "unanswered");
+    replicate(0, 1, {4}, "unanswered");
+    offer(1, 2, 2, "unanswered");
     store(1, 2, {2, 3}, "newvalue");
     ask(0);
     answer(0, "unanswered");
@@ -269,4 +170,217 @@ TEST_CASE("rules: any bytes can be read as a message") {
   CHECK(diagnosis::read_body(R"({"a": "{\"term\": 7.0}"})").number("a.term") == 7);
 }
 
-} // namespace troupe::test::rules_test
+TEST_CASE_FIXTURE(first_term, "rules: a replica has one vote in a term") {
+  elect(1, 2, {3});
+  std::string expected;
+  SUBCASE("it votes twice") {
+    elect(2, 2, {3});
+    expected = "double-vote";
+  }
+  SUBCASE("it has restarted") {
+    restart(3);
+    elect(2, 2, {3});
+  }
+  SUBCASE("the second is a pre-vote") {
+    wait();
+    send(2, 3, "sound_out", 2);
+    send(3, 2, "vote", 2);
+  }
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(
+    first_term,
+    "rules: a vote is for a stale log only if the voter still has an entry that the candidate cannot have") {
+  std::string expected;
+  SUBCASE("it is") {
+    store(0, 1, {1, 2}, "newvalue");
+    expected = "vote-for-stale-log";
+  }
+  SUBCASE("a snapshot has reached the candidate") {
+    store(0, 1, {1, 2}, "newvalue");
+    send(client, 0, "put", R"("MID":"N","key":"other","value":"newest")");
+    send(0, 3, "snapshot", R"("k":"newest")");
+  }
+  SUBCASE("a later leader has reached the voter") {
+    put(0, "newvalue");
+    replicate(0, 1, {1}, "newvalue");
+    elect(2, 2, {3, 4});
+    offer(2, 2, 1, "");
+  }
+  SUBCASE("the voter was the leader, and has not counted the entry") {
+    elect(1, 2, {2, 4});
+    put(1, "newvalue");
+    offer(1, 2, 2, "newvalue");
+  }
+  SUBCASE("the acknowledgement may be for another append") {
+    wait();
+    put(0, "newvalue");
+    offer(0, 1, 1, "newvalue");
+    offer(0, 1, 1, "oldvalue");
+    send(1, 0, "accepted", 1);
+  }
+  SUBCASE("the entry may be of an earlier term") {
+    put(2, "newvalue");
+    elect(2, 2, {0, 4});
+    replicate(2, 2, {1}, "newvalue");
+  }
+  elect(3, 3, {1});
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a winner has to lead, unless its timer expires just then") {
+  duration pause = 1s;
+  std::string expected;
+  SUBCASE("it had time") { expected = "votes-ignored"; }
+  SUBCASE("it had none") { pause = 10ms; }
+  for (const int term : {2, 4}) {
+    elect(1, term, {2, 3});
+    wait(pause);
+    send(1, 4, "ask", term + 1);
+  }
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a deposed leader is accused only of its own answers") {
+  elect(1, 2, {2, 3});
+  store(1, 2, {2, 3}, "newvalue");
+  ask(0);
+  std::string expected;
+  SUBCASE("it answers") {
+    answer(0, "oldvalue");
+    expected = "read-by-deposed-leader!";
+  }
+  SUBCASE("it names another leader") {
+    send(0, client, "ok", R"("MID":"G","value":"oldvalue","leader":"0001")");
+  }
+  SUBCASE("it may pass on an answer") {
+    send(0, 1, "forward", 1);
+    answer(0, "oldvalue");
+  }
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a put that was forwarded twice may take effect again") {
+  elect(1, 2, {2, 3});
+  store(1, 2, {2, 3}, "newvalue");
+  std::string expected;
+  SUBCASE("it was not") { expected = "read-by-deposed-leader!"; }
+  SUBCASE("it was") {
+    for (const int leader : {0, 1})
+      send(4, leader, "forward", R"("value":"oldvalue")");
+  }
+  read(0, "oldvalue");
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(
+    first_term, "rules: a read is too early only if the leader has the put, and cannot know of its commit") {
+  store(0, 1, {1, 2}, "newvalue");
+  std::string expected;
+  SUBCASE("it is") {
+    elect(1, 3, {2, 3});
+    expected = "read-before-commit!";
+  }
+  SUBCASE("a leader without the put has reached it") {
+    wait();
+    send(3, 0, "ask", 2);
+    send(3, 4, "ask", 2);
+    send(0, 3, "unknown", 2);
+    send(4, 3, "vote", 2);
+    offer(3, 2, 1, "");
+    elect(1, 3, {2, 3});
+  }
+  SUBCASE("it has been told of the commit") {
+    offer(0, 1, 1, "");
+    elect(1, 3, {2, 3});
+  }
+  SUBCASE("it may have committed a no-op") {
+    elect(1, 3, {2, 3});
+    replicate(1, 3, {2, 3}, "no-op");
+  }
+  read(1, "oldvalue");
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a replaced entry must not be applied") {
+  put(0, "replaced");
+  replicate(0, 1, {1}, "replaced");
+  std::string expected;
+  SUBCASE("it is applied later") { expected = "unchecked-commit!"; }
+  SUBCASE("it was applied at once, which is another bug") {
+    read(0, "replaced");
+    expected = "uncommitted-read";
+  }
+  elect(2, 2, {3, 4});
+  store(2, 2, {1, 3}, "newvalue");
+  elect(1, 3, {2, 3});
+  read(1, "replaced");
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a vote is stale only if its request was when it arrived") {
+  std::string expected;
+  SUBCASE("it was") {
+    elect(1, 3, {3});
+    elect(2, 2, {3});
+    expected = "stale-term-accepted";
+  }
+  SUBCASE("only the vote shows the higher term") {
+    send(1, 3, "ask", 3);
+    wait();
+    send(2, 3, "ask", 2);
+    send(3, 2, "vote", 3);
+    expected = "stale-term-accepted";
+  }
+  SUBCASE("the reply is late") {
+    send(2, 3, "ask", 2);
+    elect(1, 3, {3});
+    send(3, 2, "vote", 3);
+  }
+  SUBCASE("it is a pre-vote") {
+    elect(1, 3, {3});
+    send(2, 3, "sound_out", 2);
+    send(3, 2, "vote", 2);
+  }
+  SUBCASE("it repeats a vote of the higher term") {
+    elect(2, 3, {3});
+    wait();
+    send(2, 3, "ask", 2);
+    send(3, 2, "vote", 3);
+  }
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a follower must not answer from its own state") {
+  store(0, 1, {1, 2}, "newvalue");
+  ask(4);
+  std::string expected;
+  SUBCASE("it does") { expected = "read-by-follower!"; }
+  SUBCASE("it is a proxy") { send(4, 0, "forward", 1); }
+  answer(4, "oldvalue");
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: one is exercised only where a replica with that bug would show it") {
+  using enum diagnosis::rule;
+  offer(0, 1, 1, "");
+  elect(1, 2, {2, 3});
+  read(1, "oldvalue");
+  read(0, "oldvalue");
+  for (const auto which :
+       {ack_before_majority, leader_without_majority, read_before_commit, read_by_deposed_leader})
+    CHECK_FALSE(analyze().exercised.contains(which));
+  store(1, 2, {2, 3}, "newvalue");
+  ask(0);
+  put(1, "pending");
+  replicate(1, 2, {4}, "pending");
+  elect(2, 3, {0, 3});
+  ask(2);
+  elect(4, 4, {3});
+  for (const auto which :
+       {ack_before_majority, leader_without_majority, read_before_commit, read_by_deposed_leader})
+    CHECK(analyze().exercised.contains(which));
+}
+
+} // namespace troupe::test::diagnosis_test

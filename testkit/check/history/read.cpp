@@ -54,7 +54,7 @@ std::string_view to_string(format file_format) {
 
 std::optional<format> detect_format(std::string_view text) {
   const auto line = first_line(text);
-  if (line.find("jepsen.util - ") != line.npos)
+  if (line.find_first_of("{#;(") != line.find_first_not_of(" \t[") && has_jepsen_operation(text))
     return format::jepsen;
   edn_reader start(text, 1);
   start.open_sequence();

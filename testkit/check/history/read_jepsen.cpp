@@ -2,13 +2,13 @@
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>
+#include <array>
 #include <fmt/format.h>
 
 namespace troupe::history {
 
 namespace {
 
-constexpr std::string_view logger = "jepsen.util - ";
 constexpr std::string_view spaces = " \t";
 constexpr std::string_view timed_out = ":timed-out";
 
@@ -33,13 +33,35 @@ bool is_number(std::string_view text) {
   return digits && (text.size() == 1 || text[0] != '0');
 }
 
+/// The part of a line from the process on, after whatever the logger has put before it: a number or
+/// `:nemesis`, and two keywords. Empty if the line has no operation.
+std::string_view operation_in(std::string_view line) {
+  for (auto rest = line; !rest.empty(); line = rest) {
+    const auto process = take_token(rest);
+    auto following = rest;
+    const auto type = take_token(following);
+    if (type.starts_with(':') && take_token(following).starts_with(':') &&
+        (is_number(process) || process == ":nemesis"))
+      return line;
+    if (process.starts_with(':') || process.find("{:") != process.npos ||
+        process.find('"') != process.npos) // data, such as the analysis at the end of a log
+      break;
+  }
+  return {};
+}
+
+/// Whether a line without an operation is another message of a log, and not a damaged operation.
+bool is_other_message(std::string_view line) {
+  return std::ranges::none_of(std::array{"\t:invoke", "\t:ok", "\t:fail", "\t:info"},
+                              [&](const auto* type) { return line.find(type) != line.npos; });
+}
+
 class jepsen_line {
  public:
   jepsen_line(std::string_view line, std::size_t line_number) : line_number_(line_number) {
-    const auto start = line.find(logger);
-    if (start == line.npos)
-      reject(fmt::format("is not a line of jepsen.util: {}", quote(line, 40)));
-    auto rest = line.substr(start + logger.size());
+    auto rest = operation_in(line);
+    if (rest.empty())
+      reject(fmt::format("has no process, type and function: {}", quote(line, 40)));
     process = take_token(rest);
     type = take_token(rest);
     function = take_token(rest);
@@ -134,9 +156,20 @@ void on_complete(const jepsen_line& line, std::size_t line_number, completion co
 
 } // namespace
 
+bool has_jepsen_operation(std::string_view text) {
+  bool found = false;
+  for_each_line(text,
+                [&](std::string_view line, std::size_t) { found = found || !operation_in(line).empty(); });
+  return found;
+}
+
 operations read_jepsen(std::string_view text) {
   line_pairing pairing;
+  std::optional<bool> is_log; // or else history.txt, which has only operations
   for_each_line(text, [&](std::string_view content, std::size_t line_number) {
+    is_log = is_log.value_or(operation_in(content) != content);
+    if (*is_log && operation_in(content).empty() && is_other_message(content))
+      return;
     const jepsen_line line(content, line_number);
     if (line.process == ":nemesis")
       return; // fault injection, not a client operation

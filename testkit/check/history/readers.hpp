@@ -11,6 +11,7 @@ namespace troupe::history {
 inline constexpr std::string_view register_name = "register";
 
 operations read_troupe(std::string_view text);
+bool has_jepsen_operation(std::string_view text);
 operations read_jepsen(std::string_view text);
 operations read_edn(std::string_view text);
 

@@ -90,10 +90,11 @@ struct thread_slot {
   std::atomic<std::uint32_t> has_turn; ///< the futex on which the thread waits
   task_id process;                     ///< zero if the slot is free
   task_id thread;
-  nanoseconds wake_at; ///< the thread can run from this time on
-  bool awaits_io;      ///< wake it early if a file descriptor may have become ready
-  bool signalled;      ///< a signal may be pending
-  const void* futex;   ///< the address that it waits on
+  nanoseconds wake_at;  ///< the thread can run from this time on
+  bool awaits_io;       ///< wake it early if a file descriptor may have become ready
+  bool signalled;       ///< a signal may be pending
+  bool is_futex_shared; ///< with other processes
+  const void* futex;    ///< the address that it waits on
   std::uint64_t futex_order;
   const void* join_futex; ///< the address that the kernel clears when the thread exits
   spin_count spin;

@@ -36,21 +36,32 @@ pid_t virtual_id(long id) {
 }
 
 /// Wakes the threads that have waited longest.
+/// Whether the thread may be waiting on this futex. Another process can have mapped a shared one elsewhere,
+/// but not at another offset in its page.
+bool may_wait_on(const thread_slot& slot, const void* address, bool is_private) {
+  constexpr std::uintptr_t min_page_bytes = 4096;
+  const auto distance =
+      reinterpret_cast<std::uintptr_t>(slot.futex) - reinterpret_cast<std::uintptr_t>(address);
+  if (slot.process.real == self().process.real)
+    return distance == 0;
+  return !is_private && slot.process.real != 0 && slot.futex && slot.is_futex_shared &&
+         distance % min_page_bytes == 0;
+}
+
+/// For a shared futex, wakes all that may be waiting on it. A waiter must expect to be woken needlessly.
 long wake_futex(const void* address, int limit, bool is_private) {
   int woken = 0;
-  for (; woken < limit; ++woken) {
+  for (; woken < limit || !is_private; ++woken) {
     thread_slot* first = nullptr;
     for (auto& slot : shared->threads())
-      if (slot.futex == address &&
-          (is_private ? slot.process.real == self().process.real : slot.process.real != 0) &&
-          (!first || slot.futex_order < first->futex_order))
+      if (may_wait_on(slot, address, is_private) && (!first || slot.futex_order < first->futex_order))
         first = &slot;
     if (!first)
       break;
     first->futex = nullptr;
     first->wake_at = 0;
   }
-  return woken;
+  return woken < limit ? woken : limit;
 }
 
 long wait_on_futex(const system_call& call, const int* word, int expected, nanoseconds deadline) {
@@ -68,6 +79,7 @@ long wait_on_futex(const system_call& call, const int* word, int expected, nanos
 
 long on_futex(const system_call& call, const int* word, int operation, int value, const timespec* timeout) {
   const bool is_private = operation & FUTEX_PRIVATE_FLAG;
+  self().is_futex_shared = !is_private;
   switch (operation & FUTEX_CMD_MASK) {
   case FUTEX_WAIT:
     return wait_on_futex(call, word, value, deadline_after(timeout));

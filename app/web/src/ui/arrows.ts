@@ -15,8 +15,11 @@ export function drawArrows(scene: Scene): boolean {
   const isCrowded = trace.arrows.countIn(view.from, view.to) > maxArrows;
   if (isCrowded) drawLost(scene);
   const carriers = focus.value?.carriers.filter((arrow) => arrow.arrived >= view.from && arrow.sent <= view.to) ?? [];
-  const others = isCrowded ? [] : [...trace.arrows.within(view.from, view.to)].map((i) => trace.arrows.at(i)).filter((a) => !carriers.some((c) => c.row === a.row));
-  const isInFocus = (arrow: Arrow) => focus.has(arrow.row);
+  // The evidence of findings is drawn even in a crowd.
+  const cited = new Set(trace.header.findings.map(({ row }) => row));
+  const inView = isCrowded && cited.size === 0 ? [] : [...trace.arrows.within(view.from, view.to)].map((i) => trace.arrows.at(i));
+  const others = inView.filter((a) => (!isCrowded || cited.has(a.row)) && !carriers.some((c) => c.row === a.row));
+  const isInFocus = (arrow: Arrow) => focus.has(arrow.row) || cited.has(arrow.row);
   // Labels go to the first that ask for them.
   const labelled = new Set<string>();
   for (const arrow of [...others.filter(isInFocus), ...carriers, ...others.filter((a) => !isInFocus(a))]) {

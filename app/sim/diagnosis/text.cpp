@@ -1,0 +1,299 @@
+// A diagnosis in words, and for the terminal.
+
+#include "app/sim/diagnosis/report.hpp"
+#include "app/sim/reports/summary.hpp"
+#include "protocol/quote.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+namespace troupe::sim {
+
+namespace {
+
+using group = diagnosis_report::group;
+using ending = diagnosis_report::ending;
+
+std::string describe(const diagnosis::pattern& item) {
+  auto text = printable(item.type);
+  for (const auto& [name, value] : item.where)
+    text += fmt::format(" {}={}", printable(name), printable(value));
+  if (!item.term.empty())
+    text += ", term in " + quote(item.term);
+  if (!item.entries.empty())
+    text += ", entries in " + quote(item.entries);
+  for (const auto& [which, source] : item.positions)
+    text += fmt::format("\n{:22}{} is {}", "", to_string(which),
+                        source.name.empty() ? "absent" : quote(to_string(source)));
+  return text;
+}
+
+std::string heading(std::string_view text, bool colour) {
+  return fmt::format("\n{}{}{}\n", colour ? "\033[1m" : "", text, colour ? "\033[0m" : "");
+}
+
+/// A paragraph that hangs from a short label.
+std::string labelled(std::string_view label, std::string_view text) {
+  return paragraph(text, 4).replace(0, 3, fmt::format("{:>3}", label));
+}
+
+std::string paragraphs(const std::vector<std::string>& texts) {
+  std::string lines;
+  for (const auto& text : texts)
+    lines += paragraph(text, 0);
+  return lines;
+}
+
+// ---- the summary
+
+/// Where to begin reading, what happened, and what to do.
+std::string summarize(const diagnosis_report::entry& item, std::size_t number) {
+  const auto& found = item.example.finding;
+  const auto label = fmt::format("{}.", number);
+  const auto place = place_of(item.example);
+  auto title = fmt::format("{}{}{}, in run {}", item.rule().name, place.empty() ? "" : " at ", place,
+                           item.shown_in->name);
+  title += item.fails.empty() ? "" : fmt::format("; fails {}", fmt::join(item.fails, ", "));
+  title += item.may_lead_to.empty() ? "" : fmt::format("; may lead to {}", item.may_lead_to);
+  title +=
+      item.may_follow_from.empty() ? "" : fmt::format("; may follow from {}", item.may_follow_from.front());
+  const auto end = item.rank() == group::crash ? std::string::npos : found.summary.find(". ");
+  return labelled(label, title) +
+         paragraph(found.summary.substr(0, end == std::string::npos ? end : end + 1), 4) +
+         paragraph(item.example.finding.remedy, 4);
+}
+
+/// The failed runs without a cause. Those that are not the course's matter only once the violations are
+/// fixed.
+std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
+  constexpr std::size_t max_runs = 3;
+  const bool has_violation =
+      std::ranges::any_of(report.findings, [](const auto& item) { return is_violation(item.rule().id); });
+  std::string text;
+  std::vector<std::string> others;
+  for (std::size_t count = 0; const bool is_course : {true, false})
+    for (const auto& [plan, run] : report.runs) {
+      if (plan->is_course() != is_course || !run.is_unexplained() || (has_violation && !is_course))
+        continue;
+      if (++count <= max_runs)
+        text += labelled("-", describe_failure(run));
+      else
+        others.push_back(plan->name);
+    }
+  if (!others.empty())
+    text += labelled("-", fmt::format("Also: {}.", fmt::join(others, ", ")));
+  return text.empty() || !report.milestones.empty()
+             ? ""
+             : heading("Failures that no rule explains (the page tells what happened; try an ordinary run "
+                       "with --shrink)",
+                       colour) +
+                   text;
+}
+
+std::string summarize_findings(const diagnosis_report& report, bool colour) {
+  // Beyond these, a finding that fails no scenario gets only its name and its place.
+  constexpr std::size_t max_findings = 10;
+  std::string text;
+  std::size_t number = 0;
+  for (const auto which :
+       {group::crash, group::cause_of_failure, group::violation, group::progress, group::grade}) {
+    std::string lines;
+    std::vector<std::string> rest;
+    for (const auto& item : report.findings) {
+      if (item.rank() != which)
+        continue;
+      const auto place = place_of(item.example);
+      if (++number <= max_findings || which <= group::cause_of_failure)
+        lines += summarize(item, number);
+      else
+        rest.push_back(fmt::format("{}{}", item.rule().name, place.empty() ? "" : " (" + place + ')'));
+    }
+    lines += rest.empty() ? "" : labelled("-", fmt::format("On the page: {}.", fmt::join(rest, ", ")));
+    text += lines.empty() ? "" : heading(to_string(which), colour) + lines;
+    text += which == group::cause_of_failure ? summarize_unexplained(report, colour) : "";
+  }
+  return text;
+}
+
+/// One cell for each scenario of the course.
+std::string summarize_grades(const diagnosis_report& report, bool colour) {
+  constexpr std::size_t columns = 4;
+  const auto results = report.course_results();
+  std::string text;
+  for (std::size_t count = 0; const auto& run : results) {
+    const auto grade = !run.verdict.passed() ? "FAILED"
+                       : run.verdict.tiers   ? fmt::format("{}", fmt::join(*run.verdict.tiers, " "))
+                                             : "passed";
+    const bool is_last = ++count % columns == 0 || count == results.size();
+    text += fmt::format("    {:<12} {:<{}}{}", run.plan.scenario->name, grade, is_last ? 0 : 7,
+                        is_last ? "\n" : "");
+  }
+  return text.empty()
+             ? ""
+             : heading("Tiers for messages, failures, duplicates and latency (0 and 1 earn full credit)",
+                       colour) +
+                   text;
+}
+
+// ---- the evidence
+
+std::string format_evidence(const diagnosis_report& report, bool colour) {
+  auto text = list_protocol(report);
+  for (std::size_t number = 0; const auto& item : report.findings)
+    text += heading(fmt::format("{}. {}: {}", ++number, is_violation(item.rule().id) ? "Violation" : "Advice",
+                                title_of(item.rule().id)),
+                    colour) +
+            format_finding(item.example) + paragraph(describe_reach(report, item), 2) +
+            fmt::format("{}  replay: {}\n", report.runs.at(item.shown_in).page.files,
+                        report.replay_of(*item.shown_in));
+  for (const auto& [plan, run] : report.runs)
+    if (run.is_unexplained())
+      text += fmt::format("\n{}{}{}{}  replay: {}\n", paragraph(describe_failure(run), 0),
+                          run.page.story.empty() ? "" : list_steps(run), run.page.story, run.page.files,
+                          report.replay_of(*plan));
+  if (const auto results = report.course_results(); !results.empty())
+    text += '\n' + format_table(sim::summarize(results), colour) + format_grades(results);
+  return text + '\n';
+}
+
+} // namespace
+
+std::string_view to_string(group which) {
+  constexpr std::array<std::string_view, 5> names{"Crashes", "Causes of failed scenarios",
+                                                  "Violations of Raft", "Advice on progress",
+                                                  "Advice on grades"};
+  return names.at(static_cast<std::size_t>(which));
+}
+
+std::string describe_outcome(const diagnosis_report& report) {
+  if (!report.start_failure.empty())
+    return "It does not start: it sent no valid message. No rule was checked.";
+  const auto* partial = report.end == ending::interrupted  ? "Interrupted. "
+                        : report.end == ending::time_limit ? "The time limit has ended the diagnosis early. "
+                                                           : "";
+  if (report.runs.empty() && report.end == ending::complete)
+    return fmt::format("The protocol was not recognized, because {}. So nothing was provoked.",
+                       report.protocol.why_unrecognized());
+  if (report.runs.empty())
+    return fmt::format("{}No run was completed, so no rule was checked.", partial);
+  std::array<std::size_t, 2> played{}, failed{}; // the others, and the course's
+  for (const auto& [plan, run] : report.runs) {
+    ++played.at(plan->is_course() ? 1 : 0);
+    failed.at(plan->is_course() ? 1 : 0) += run.result.verdict.passed() ? 0 : 1;
+  }
+  return fmt::format("{}{} of {} of the course failed, and {} of {}.{}", partial, failed[1],
+                     app::pluralize(played[1], "scenario"), failed[0], app::pluralize(played[0], "other run"),
+                     report.has_violation_or_failure() ? "" : " No violation was found.");
+}
+
+std::vector<std::string> describe_milestones(const diagnosis_report& report) {
+  std::vector<std::string_view> reached;
+  std::vector<std::string_view> missing;
+  for (const auto& step : report.milestones)
+    (step.is_reached ? reached : missing).push_back(step.name);
+  if (missing.empty())
+    return {};
+  return {fmt::format("What works: {}.", fmt::join(reached, ", ")),
+          fmt::format("What is missing, or was not recognized: {}.", fmt::join(missing, ", ")),
+          fmt::format("Next: {}",
+                      std::ranges::find(report.milestones, false, &diagnosis::milestone::is_reached)->task)};
+}
+
+std::string describe_reach(const diagnosis_report& report, const diagnosis_report::entry& item) {
+  const auto* script = item.shown_in->script;
+  auto text =
+      fmt::format("It happened {} in {}. This case and its figures are from {}{}{}.",
+                  app::pluralize(item.example.finding.count, "time"), app::pluralize(item.runs.size(), "run"),
+                  item.shown_in->name, script ? ", in which " : "", script ? script->situation : "");
+  if (!item.fails.empty())
+    text += fmt::format(" It made {} fail.", fmt::join(item.fails, ", "));
+  else if (!item.course_runs.empty())
+    text += fmt::format(" The course's own faults reached it in {}.", fmt::join(item.course_runs, ", "));
+  else if (!report.course_results().empty())
+    text += " The course's own faults did not reach it this time.";
+  if (!item.may_follow_from.empty())
+    text += fmt::format(" It may only follow from {}, so fix that first.",
+                        fmt::join(item.may_follow_from, " or "));
+  return text;
+}
+
+std::string describe_failure(const diagnosis_report::run& run) {
+  const auto& grades = run.result.analysis.grades;
+  const auto rate = std::ranges::find(grades, "rate", &diagnosis::grade_explanation::metric);
+  const auto& failure = *run.result.stats.first_failure;
+  return fmt::format("{}{}{}: {}", run.plan->name, run.plan->script ? ", in which " : "",
+                     run.plan->script ? run.plan->script->situation : "",
+                     failure.kind == course::failure_kind::failed_check && rate != grades.end()
+                         ? rate->text
+                         : to_string(failure));
+}
+
+std::string list_steps(const diagnosis_report::run& run) {
+  std::string text;
+  for (const auto& [at, step] : run.script.steps)
+    text += fmt::format("  {:>8.3f} s  {}\n", in_seconds(at.since_start), step);
+  return text.empty() ? "" : "  What was done to the messages:\n" + text;
+}
+
+std::string list_protocol(const diagnosis_report& report) {
+  std::string text = report.protocol.is_recognized() ? "The protocol was recognized:\n"
+                                                     : "Only this much of the protocol was recognized:\n";
+  for (const auto& [role, patterns] : report.protocol.patterns)
+    for (const auto& item : patterns)
+      text += fmt::format("  {:<17} {}\n", to_string(role), describe(item));
+  if (report.protocol.timers.need_messages)
+    text +=
+        "  The replicas look at their timers only after a message, so the scripts keep sending requests.\n";
+  if (!report.protocol_file.empty())
+    text += fmt::format("  To correct this, edit a copy of {}, and pass it with --protocol.\n",
+                        report.protocol_file);
+  return text;
+}
+
+std::vector<std::string> describe_coverage(const diagnosis_report& report, bool is_verbose) {
+  const auto rules = report.find_coverage();
+  std::vector<std::string> texts;
+  if (report.end == ending::unfinished_replica && !is_verbose)
+    return {fmt::format("Not checked: {} rules. The harder runs are played once a put succeeds.",
+                        rules.not_checked.size() + rules.not_exercised.size())};
+  if (!report.protocol.is_recognized())
+    texts.push_back(
+        fmt::format("The protocol was not recognized, because {}. So nothing was provoked; see --protocol.",
+                    report.protocol.why_unrecognized()));
+  std::map<std::string, std::vector<std::string_view>> names; // by what is said of them
+  for (const auto& [name, reason] : rules.not_checked)
+    names["Not checked, because " + reason].push_back(name);
+  for (const auto& [name, situation] : rules.not_exercised)
+    names[is_verbose ? "Not exercised, because in no run " + situation : "Not exercised"].push_back(name);
+  for (const auto& [name, awaited] : rules.not_reached)
+    names[is_verbose ? "Runs that waited in vain for " + awaited : "Runs that did not reach their situation"]
+        .push_back(name);
+  for (const auto& [plan, run] : report.runs)
+    if (run.result.analysis.contradiction)
+      names["Runs whose log positions contradict each other, for no known reason"].push_back(plan->name);
+  if (is_verbose && !rules.held.empty())
+    names["Checked, and not seen"] = rules.held;
+  for (const auto& [statement, list] : names)
+    texts.push_back(fmt::format("{}: {}.", statement, fmt::join(list, ", ")));
+  texts.push_back(fmt::format("{} held in these runs. Never checked here: restarts, and duplicated messages.",
+                              app::pluralize(rules.held.size(), "rule")));
+  return texts;
+}
+
+std::string format_text(const diagnosis_report& report, bool is_verbose, bool colour) {
+  auto text = paragraph(fmt::format("{}: {}", report.replica, describe_outcome(report)), 0);
+  if (report.runs.empty())
+    return text + report.start_failure;
+  if (!report.milestones.empty())
+    text += '\n' + paragraphs(describe_milestones(report));
+  text += summarize_findings(report, colour) + summarize_grades(report, colour) + '\n' +
+          paragraphs(describe_coverage(report, is_verbose));
+  if (!report.page.empty())
+    text += fmt::format("Evidence and source: {}\n", report.page);
+  if (!report.findings.empty() || report.has_violation_or_failure())
+    text += fmt::format("To replay a run with its evidence, add: --seed {} --only RUN\n", report.seed);
+  return is_verbose ? format_evidence(report, colour) + text : text;
+}
+
+} // namespace troupe::sim
