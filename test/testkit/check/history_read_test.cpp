@@ -190,7 +190,7 @@ TEST_CASE("Jepsen's history.txt is read, and so is a whole log with any prefix")
     for (const auto* line :
          {"0\t:invoke\t:write\t1", "0\t:ok\t:write\t1", "1\t:invoke\t:read\tnil", "1\t:ok\t:read\t2"})
       text += prefix + line + '\n';
-    CHECK(check(read(text)).verdict == verdict::not_linearizable);
+    CHECK(check(read(text)).verdict == history::verdict::not_linearizable);
   }
 }
 

@@ -9,6 +9,8 @@ namespace troupe::history {
 
 namespace {
 
+/// In old releases of Jepsen, every line with this prefix is an operation.
+constexpr std::string_view old_logger = "jepsen.util - ";
 constexpr std::string_view spaces = " \t";
 constexpr std::string_view timed_out = ":timed-out";
 
@@ -36,6 +38,8 @@ bool is_number(std::string_view text) {
 /// The part of a line from the process on, after whatever the logger has put before it: a number or
 /// `:nemesis`, and two keywords. Empty if the line has no operation.
 std::string_view operation_in(std::string_view line) {
+  if (const auto start = line.find(old_logger); start != line.npos)
+    return line.substr(start + old_logger.size() - 1);
   for (auto rest = line; !rest.empty(); line = rest) {
     const auto process = take_token(rest);
     auto following = rest;
@@ -167,7 +171,8 @@ operations read_jepsen(std::string_view text) {
   line_pairing pairing;
   std::optional<bool> is_log; // or else history.txt, which has only operations
   for_each_line(text, [&](std::string_view content, std::size_t line_number) {
-    is_log = is_log.value_or(operation_in(content) != content);
+    if (!is_log)
+      is_log = operation_in(content) != content && has_jepsen_operation(text);
     if (*is_log && operation_in(content).empty() && is_other_message(content))
       return;
     const jepsen_line line(content, line_number);

@@ -410,7 +410,7 @@ void old_heartbeats(provoker& run) {
   run.require("a campaign", [&] { return run.timed_out.contains(run.follower); });
   run.network("{B} hears {A}, but is not heard",
               [&](const auto& item) { return item.from == run.follower ? drop : deliver; });
-  run.wait_until([&] { return run.timed_out.contains(run.follower); }, 4 * run.longest_timeout());
+  run.wait(4 * run.longest_timeout());
   run.network("only requests for votes are lost",
               [](const auto& item) { return item.is_campaign() ? drop : deliver; });
   run.wait(2.5);

@@ -168,8 +168,8 @@ definition vote_for_stale_log() {
                "entries first, and then the lengths. That works only if a conflicting entry was deleted "
                "with all that follow it.",
            .situation = "a candidate asks a replica whose log is provably ahead",
-           .may_follow_from = {rule::accepted_mismatch, rule::kept_conflict, rule::dropped_entry,
-                               rule::phantom_entry},
+           .may_follow_from = {rule::stale_term_accepted, rule::accepted_mismatch, rule::kept_conflict,
+                               rule::dropped_entry, rule::phantom_entry},
            .code_words = "if last log term >"},
           {input::vote_requests, input::votes, input::appends, input::acks, input::values},
           check_vote_for_stale_log};
