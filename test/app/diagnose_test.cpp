@@ -108,6 +108,13 @@ TEST_CASE("diagnose finds both stale reads in a replica that blocks in recvfrom"
   CHECK(rules_in(result, "violation") == names{"read-before-commit", "read-by-deposed-leader"});
 }
 
+TEST_CASE("a leader that answers each put only when the next one commits is provoked too") {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", "double-vote+applies-one-late"),
+                               {"--only", "rival-candidates"});
+  CHECK_MESSAGE(rules_in(result, "violation").contains("double-vote"), result.out);
+}
+
 TEST_CASE("a script that does not reach its situation is reported, and proves nothing") {
   const temp_directory dir;
   const auto result =

@@ -342,8 +342,9 @@ void simulation::report_absent(peer_info& peer, instant now) {
   mark_dead(peer, expects_hello() || is_maelstrom ? replica_error::no_hello : replica_error::no_connection,
             fmt::format("a message was due before the replica had {}",
                         is_maelstrom ? "answered init. Each message must end with a newline, and be flushed"
-                        : expects_hello() ? "sent hello"
-                                          : "connected"),
+                        : expects_hello()
+                            ? "sent hello. Send that first, and nothing to peers until a timeout has passed"
+                            : "connected"),
             now);
 }
 

@@ -26,13 +26,13 @@ std::string_view why_unknown(const checked_run& run, input needed) {
   case input::values:
     return run.shows_values ? "" : "the appends do not show the values of puts in plain text";
   case input::positions:
-    return known.has(position::prev_index) ? "" : "no field of the appends gives each entry one index";
+    return known.has(position::prev_index) ? "" : "no index was recognized in the appends";
   case input::last_entries:
     return known.has(position::last_index) && known.has(position::last_term)
                ? ""
-               : "the requests for votes do not show the index and term of the last entry";
+               : "the last entry was not recognized in the requests for votes";
   case input::match_indexes:
-    return known.has(position::match_index) ? "" : "the acknowledgements have no index";
+    return known.has(position::match_index) ? "" : "no match index was recognized in the acknowledgements";
   case input::tiers:
     return run.scenario.benchmarks ? "" : "the scenarios have no limit for messages";
   }

@@ -41,6 +41,12 @@ experiment_list experiments_for(std::initializer_list<purpose> kinds) {
 /// No other command writes files with these names.
 std::string stem_of(const experiment& item) { return "diagnosis-" + item.name; }
 
+/// Also before overwriting one, which would follow a link.
+void remove_own_file(const std::string& name) {
+  std::error_code ignored;
+  std::filesystem::remove(failure_directory() / name, ignored);
+}
+
 /// The viewer's fragment for the whole evidence. It selects the event with this id.
 std::string view_of(const diagnosis::finding& found, std::uint64_t event) {
   const auto first = std::ranges::min(found.evidence, {}, &diagnosis::evidence_item::sent).sent.since_start;
@@ -331,9 +337,9 @@ class diagnoser {
 
   void write_files() {
     progress("writing the report");
-    for (std::error_code ignored; const auto& item : all_experiments())
+    for (const auto& item : all_experiments())
       for (const auto* extension : {".html", ".log"})
-        std::filesystem::remove(failure_directory() / (stem_of(item) + extension), ignored);
+        remove_own_file(stem_of(item) + extension);
     const auto shown = runs_to_show();
     const experiment_list list(shown.rbegin(), shown.rend());
     parallel_for(list.size(), options_.jobs, [&](std::size_t index) {
@@ -342,8 +348,11 @@ class diagnoser {
     });
     if (stop_requested(settings_.stop_fd))
       report_.end = diagnosis_report::ending::interrupted;
-    if (options_.protocol_argument.empty() && !report_.runs.empty())
+    if (options_.protocol_argument.empty() && !report_.runs.empty()) {
+      remove_own_file("protocol.json");
       report_.protocol_file = save_protocol(report_.protocol);
+    }
+    remove_own_file("index.html");
     const auto path = (failure_directory() / "index.html").string();
     write_file(path, format_page(report_));
     report_.page = path;

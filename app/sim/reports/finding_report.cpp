@@ -117,7 +117,7 @@ const source_line* line_to_read(const illustrated_finding& item) {
     for (const auto& line : turn->lines) {
       const std::pair score(score_words(line, describe(item.finding.broken).code_words),
                             std::ranges::count(handlers, line.function, &source_line::function));
-      if (item.finding.place.empty() ? !best || score > best_score
+      if (item.finding.place.empty() ? score.first > 0 && score > best_score
                                      : item.finding.place == fmt::format("{}:{}", line.path, line.number)) {
         best = &line;
         best_score = score;

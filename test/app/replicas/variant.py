@@ -139,6 +139,7 @@ FAULTS = {
     "garbles-values": [('self.values[request["key"]] = request["value"]', 'self.values[request["key"]] = request["value"][::-1]')],
     "two-crashes": [before(WIN, 'if self.term > 2: {}["<script>alert(1)</script>"]'), before(READ_REPLY, '1 / (len(self.log) - 40)')],
     "thread-crash": [before(WIN, '__import__("threading").Thread(target=lambda: [][1]).start()')],
+    "applies-one-late": [("while self.commit_index < index:", "while self.commit_index < index - 1:")],
     "only-elections": [("            self.on_request(message)\n", "")] + NO_NO_OP,
     "starter-code": [("replica.tick()", "None"), ("replica.receive(", "print(")],
 }

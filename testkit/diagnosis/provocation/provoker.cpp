@@ -91,8 +91,14 @@ void provoker::write(int key) {
   constexpr int attempts = 4;
   for (int attempt = 0; attempt < attempts; ++attempt) {
     then([this, key, attempt] {
-      if (attempt == 0 || !is_answered_)
+      if (attempt == 0) {
+        awaited_.clear();
+        is_answered_ = false;
+      }
+      if (!is_answered_) {
         request(leader, history::operation_kind::put, key);
+        awaited_.insert(course::client_id(client_));
+      }
     });
     wait_until([this] { return is_answered_; }, 2);
   }
@@ -124,7 +130,6 @@ void provoker::cast() {
 /// The clients take turns, so that a late reply is not taken for that of the latest request.
 void provoker::request(replica_id to, history::operation_kind kind, int key) {
   client_ = (client_ + 1) % idle_client;
-  is_answered_ = false;
   send(to, client_, kind, key);
 }
 
@@ -171,7 +176,7 @@ void provoker::on_peer_message(course::deliver sent) {
 
 void provoker::on_client_reply(const json::envelope& reply, instant now) {
   if (reply.kind == json::message_kind::ok) {
-    is_answered_ |= reply.dst == course::client_id(client_);
+    is_answered_ |= awaited_.contains(reply.dst);
     has_idle_key_ |= reply.dst == course::client_id(idle_client);
   }
   advance(now);

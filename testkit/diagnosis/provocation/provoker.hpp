@@ -108,6 +108,8 @@ class provoker final : public course::adversary {
   std::vector<held_message> held_;
   moves moves_;
   std::size_t client_ = 0; ///< of the latest request
+  /// The clients of all attempts of a `write`. Some leaders answer a put only when the next one commits.
+  std::set<replica_id> awaited_;
   bool is_answered_ = false;
   bool has_started_ = false;
   instant now_;

@@ -85,6 +85,7 @@ void connect_only(provoker& run, const std::string& group, const delayed& held) 
 
 void elect(provoker& run, const std::string& candidates, const std::string& group, const delayed& held) {
   const auto term = std::make_shared<std::optional<std::int64_t>>();
+  const auto max_lag = std::make_shared<int>(1); // in terms. Each request may restart a candidate's timer.
   run.then([=, &run] { *term = run.leader_term; });
   run.network("appends are lost, and only " + placeholders_of(candidates) + " can get votes",
               [=, &run](const auto& item) {
@@ -93,15 +94,17 @@ void elect(provoker& run, const std::string& candidates, const std::string& grou
                 // Another replica's request only keeps a candidate's term from falling behind.
                 if (item.is_campaign() && !run.is_among(item.from, candidates))
                   return item.part == role::vote_request && run.is_among(item.to, candidates) &&
-                                 item.term > run.terms[item.to] + 1
+                                 item.term > run.terms[item.to] + *max_lag
                              ? deliver
                              : drop;
                 const bool is_rival_vote = item.part == role::vote && !run.is_among(item.to, candidates);
                 return is_within(run, item, group) && item.part != role::append && !is_rival_vote ? deliver
                                                                                                   : drop;
               });
-  run.require(
-      "a new leader", [=, &run] { return run.leader_term != *term; }, 30);
+  const auto has_new_leader = [=, &run] { return run.leader_term != *term; };
+  run.wait_until(has_new_leader, 18);
+  run.then([=] { *max_lag = 0; }); // for a candidate whose timeout is always the longest
+  run.require("a new leader", has_new_leader, 12);
 }
 
 void send_puts(provoker& run, int count) {

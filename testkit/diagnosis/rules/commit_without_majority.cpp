@@ -45,8 +45,8 @@ definition commit_without_majority() {
            .name = "commit-without-majority",
            .kind = rule_kind::safety,
            .section = "5.3",
-           .remedy = "Reset match indexes on winning, and raise one only to what that reply's append "
-                     "contained.",
+           .remedy =
+               "Reset match indexes on winning. Raise one only by a reply of this term, to what it confirms.",
            .demand =
                "A leader commits an index only when a majority's match indexes have reached it. They "
                "begin at 0 in each term. A reply counts only in the term of its append, only if it is a "

@@ -50,7 +50,7 @@ check_result check_election_churn(const checked_run& run) {
     return {};
   found.count = silences.size();
   found.summary = fmt::format(
-      "{} elections began although the leader was alive and not cut off. Heartbeats were up to {} "
+      "{} elections began although the leader was alive and not cut off. Appends were mostly at most {} "
       "apart, followers campaigned after {} to {} without one, and {:.0f} % of the messages were lost.",
       silences.size(), format_span(heartbeat_interval(run)), format_span(percentile(silences, 0)),
       format_span(percentile(silences, 100)), 100 * loss_rate(run));

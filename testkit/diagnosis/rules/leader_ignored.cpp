@@ -19,9 +19,10 @@ raft_messages ignored_appends(const checked_run& run, const raft_message& reques
   std::ranges::copy_if(inputs, std::back_inserter(found), [&](const auto* item) {
     return item->part == role::append && item->term == *request.term - 1;
   });
+  // An invitation, a granted pre-vote or a rival's request would be another reason to campaign.
   const auto may_invite = [](const auto* item) {
-    return item->part == role::other || item->part == role::vote;
-  }; // or grant a pre-vote
+    return item->part == role::other || item->part == role::vote || item->is_campaign();
+  };
   if (found.empty() || request.sent - found.back()->arrival >= recently ||
       !run.observed.is_running(request.from, found.back()->arrival) ||
       has_received_term(run, request.from, *request.term, request.sent) ||

@@ -57,6 +57,16 @@ raft_messages distractions_in(const raft_run& run, const silence& period) {
   return found;
 }
 
+/// Whether a timer that each of them restarts would never have expired.
+bool is_always_distracted(const raft_run& run, const silence& period) {
+  const auto max_gap = 2 * run.known.timers.longest_timeout;
+  auto last = period.from;
+  for (const auto* item : distractions_in(run, period))
+    if (item->arrival - std::exchange(last, item->arrival) > max_gap)
+      return false;
+  return period.until - last <= max_gap;
+}
+
 /// Whether clients sent requests, and no put succeeded. A replica that blocks needs a message to wake up, so
 /// one that got none is not to blame while others campaign.
 bool is_stall(const raft_run& run, const silence& period) {
@@ -115,7 +125,7 @@ instance word_no_campaign(const checked_run& run, const silence& period) {
   found.evidence.back().shows_code = true;
   if (run.known.timers.need_messages && (!last || period.until - last->arrival > period.length() / 2))
     found.remedy = "Wait with `select` and a timeout: while `recvfrom` blocks, no timer can expire.";
-  else if (distractions_in(run, period).size() < min_distractions)
+  else if (!is_always_distracted(run, period))
     found.remedy =
         "Campaign at every timeout, also as a candidate or after a vote. No client restarts the timer.";
   return {.found = std::move(found),

@@ -10,11 +10,23 @@ namespace troupe::diagnosis::rules {
 
 namespace {
 
+/// Whether enough peers have been heard between the put's first append and its answer.
+bool may_have_been_confirmed(const raft_run& run, put_index put) {
+  const auto& ok = *run.observed.puts[put]->ok();
+  const auto* append = run.first_appends[put];
+  std::set<replica_id> heard{ok.from};
+  for (const auto* item : run.arrived_between(
+           ok.from, std::min(append ? append->sent : run.observed.puts[put]->first_sent(), ok.sent), ok.sent))
+    heard.insert(item->from);
+  return heard.size() >= run.observed.majority();
+}
+
 /// The answer with which the leader has shown, before that time, that it has applied the put. Null otherwise.
 const message* proof_of_applying(const checked_run& run, const candidacy& reader, put_index put,
                                  instant time) {
   if (answering_leader(run, *run.observed.puts[put]) == &reader) // an answer before the commit is another bug
-    return run.who_may_have(put, run.observed.puts[put]->ok()->sent).size() >= run.observed.majority()
+    return run.who_may_have(put, run.observed.puts[put]->ok()->sent).size() >= run.observed.majority() &&
+                   may_have_been_confirmed(run, put)
                ? run.observed.puts[put]->ok()
                : nullptr;
   if (time >= run.logs.valid_until || run.tree.term_led_by(reader.replica, time) != reader.term ||

@@ -84,8 +84,9 @@ std::optional<instance> find_slow_repair(const checked_run& run) {
                 "",
                 repairs.size()};
   for (const auto* step : {worst.steps[0], worst.steps[1], worst.steps.back()})
-    found.evidence.push_back(step->part == role::append ? sending(*step, "sends old entries")
-                                                        : handling(*step, "gets a refusal"));
+    found.evidence.push_back(step->part == role::append
+                                 ? sending(*step, "sends old entries")
+                                 : handling(*step, step->is_delivered() ? "gets a refusal" : "refuses"));
   return instance{std::move(found)};
 }
 

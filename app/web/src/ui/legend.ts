@@ -29,7 +29,7 @@ function roleItems(trace: Trace, theme: Theme): Item[] {
   const nameOf = (role: Role) => (trace.isForeign && role === "leader" ? "claims to lead" : roleNames[role]);
   return [
     ...roles.map((role): Item => [bands.some((b) => b.role === role), `${roleLetters[role]} ${nameOf(role)}`, (ctx, width, height) => fillRole(ctx, { theme }, role, 0, 0, width, height)]),
-    [bands.some((b) => b.term > 0), trace.isForeign ? "number: term, guessed" : "number: term", ""],
+    [bands.some((b) => b.term > 0), trace.isForeign ? "number: term, inferred" : "number: term", ""],
     [bands.some((b) => b.paused), "paused", (ctx, width, height) => fillRole(ctx, { theme }, "unknown", 0, 0, width, height)],
     [trace.faults.some((f) => f.kind === "partition"), "partitioned", bar("warn", 0.15)],
     [hasRivals, "two leaders", filled("candidate", '<rect width="16" height="3" y="5"/>', 16)],
