@@ -200,7 +200,7 @@ TEST_CASE("nemesis operations are skipped") {
 
 TEST_CASE("malformed Jepsen log lines are rejected with a specific error") {
   const auto invoke = jepsen("0\t:invoke\t:write\t1");
-  CHECK(fails_with(invoke + "INFO  jepsen.util - \t:ok\t:write\t1", "2: has no process"));
+  CHECK(fails_with(invoke + "INFO  jepsen.core - \t:ok\t:write\t1", "2: has no process"));
   CHECK(fails_with("0\t:invoke\t:write\t1\nrubbish", "2: has no process"));
   CHECK(fails_with(invoke + jepsen("0\t:done\t:write\t1"),
                    "2: \":done\" is none of :invoke, :ok, :fail and :info"));
@@ -320,7 +320,7 @@ TEST_CASE("the format is detected from the first line unless specified") {
   CHECK(history::detect_format(jepsen("0")) == format::jepsen);
   for (const char* text : {"", "\n", "{", "{}", "[", "x", "INFO jepsen.core - 0"})
     CHECK(!history::detect_format(text));
-  CHECK(parse_error("{}", format::jepsen).find("1: no operations") == 0);
+  CHECK(parse_error("{}", format::jepsen).find("1: has no process") == 0);
   CHECK(parse_error("{}", format::troupe) == "1: op is missing");
   CHECK(parse_error("{}", format::edn) == "1: :type is missing");
 }

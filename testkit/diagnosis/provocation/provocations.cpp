@@ -113,10 +113,13 @@ void few_votes(provoker& run) {
 
 void late_votes(provoker& run) {
   begin(run);
-  run.network("{old_leader} is cut off, and votes are delayed", [&](const auto& item) {
+  const auto voters = std::make_shared<std::map<replica_id, std::set<replica_id>>>(); // by candidate
+  run.network("{old_leader} is cut off, and votes are delayed", [=, &run](const auto& item) {
+    if (item.part == role::vote)
+      (*voters)[item.to].insert(item.from);
     return involves(item, run.old_leader) ? drop : item.part == role::vote ? hold : deliver;
   });
-  run.require("a campaign", [&] { return run.candidate != no_replica && run.candidate != run.old_leader; });
+  run.require("enough votes for a candidate", [=, &run] { return (*voters)[run.candidate].size() >= 2; });
   run.then([&] { run.follower = run.candidate; });
   run.wait(0.2);
   const auto votes_meet = [&](provoker::fate outcome) {
