@@ -11,6 +11,8 @@ namespace troupe::diagnosis::rules {
 
 namespace {
 
+constexpr duration shortest_usual_timeout = std::chrono::milliseconds(150);
+
 /// The appends of a leader that had reached a candidate in its previous term, if the last was recent.
 raft_messages ignored_appends(const checked_run& run, const raft_message& request, duration recently) {
   const auto inputs = run.arrived_between(request.from, request.sent - run.known.timers.longest_timeout,
@@ -41,8 +43,10 @@ instance word_leader_ignored(const raft_message& append, const raft_message& req
 }
 
 check_result check_leader_ignored(const checked_run& run) {
-  const auto recently = std::min(heartbeat_interval(run) + std::min(run.reply_window(), prompt_reply),
-                                 run.known.timers.election_timeout / 2);
+  auto recently = std::min(heartbeat_interval(run) + std::min(run.reply_window(), prompt_reply),
+                           run.known.timers.election_timeout / 2);
+  if (run.known.timers.need_messages) // both measures then include the wait for a message
+    recently = std::min(recently, shortest_usual_timeout);
   check_result result;
   bool is_repeated = false;
   for (const auto& [key, campaign] : run.candidacies) {
