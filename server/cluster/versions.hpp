@@ -43,6 +43,9 @@ inline constexpr std::uint32_t pop_cohort_version = 6;
 /// The target of a slot move keeps no empty hash while it waits for the next field. Before, snapshots skip
 /// it.
 inline constexpr std::uint32_t no_empty_staged_hash_version = 6;
+/// `used_memory` counts a key and a short string as one allocation. Before, it counts what they take in
+/// 0.5.0.
+inline constexpr std::uint32_t item_record_version = 6;
 
 /// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
 /// equal labels. Those that support 3 to 6 serialize the state alike at any cluster version that they share,

@@ -85,8 +85,8 @@ bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
   auto sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes() +
              state.pops.used_bytes();
   for (const auto& database : state.databases)
-    for (const auto& [key, item] : database.items())
-      sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
+    for (const auto& [hash, item] : database.items())
+      sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(item.key()) : 0;
   constexpr std::size_t empty_store_bytes = 64;
   return std::max(sum, empty_store_bytes) > state.limits.maxmemory;
 }

@@ -42,9 +42,11 @@ troupe_library(troupe_store INSTALL
     commands/users.cpp
     commands/zset_range.cpp
     databases/database.cpp
+    databases/expiry_index.cpp
     databases/hash_expiry_index.cpp
     databases/held_pops.cpp
     databases/item.cpp
+    databases/item_record.cpp
     databases/item_table.cpp
     databases/keyspace_view.cpp
     databases/lazy_free.cpp

@@ -177,7 +177,7 @@ bool keyspace::needs_expiry(cluster::database_index database, const cluster::ope
   if (std::holds_alternative<cluster::read_slot>(op))
     return true;
   const auto is_expiring = [&](std::string_view key) {
-    const auto* const stored = db.find(key);
+    const auto stored = db.find(key);
     const auto* const fields = stored ? stored->value.as<hash>() : nullptr;
     return (stored && stored->expires_at <= now) || (fields && fields->next_expiry(state_.shared.now) <= now);
   };
@@ -308,7 +308,7 @@ bool keyspace::expire_fields(std::size_t max_fields) {
 }
 
 key_info keyspace::peek(std::size_t database, std::string_view key) const {
-  const auto* const stored = state_.databases[database].find(key);
+  const auto stored = state_.databases[database].find(key);
   return stored ? key_info{type_name(stored->value), element_count(stored->value), stored->version}
                 : key_info();
 }
@@ -329,7 +329,7 @@ std::size_t keyspace_data::allocated_bytes() const {
   return sum;
 }
 
-keyspace::keyspace(std::uint32_t max_version) : max_version_(max_version) { state_.version = max_version; }
+keyspace::keyspace(std::uint32_t max_version) : max_version_(max_version) { use_version(max_version); }
 
 std::unique_ptr<slot_exporter> keyspace::export_slot(cluster::hash_slot slot, std::size_t chunk_bytes) {
   return std::make_unique<slot_exporter>(state_, slot, chunk_bytes);

@@ -165,8 +165,8 @@ bool returns_long_string(const keyspace_state& state, std::size_t database, arg_
       !validate_command(info, args).empty() ||
       (info->cost.counter ? info->cost.counter(args) : info->cost.elements) != one_string)
     return false;
-  const auto* const stored = state.databases[database].find(args[1]);
-  const auto* const text = stored ? stored->value.as<byte_string>() : nullptr;
+  const auto stored = state.databases[database].find(args[1]);
+  const auto text = stored ? stored->value.as<byte_string>() : std::nullopt;
   return text && text->size() > state.limits.reply_bytes;
 }
 

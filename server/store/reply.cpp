@@ -157,7 +157,7 @@ void reply::bulk(std::string_view bytes) {
   append_raw("\r\n");
 }
 
-void reply::bulk(const byte_string& bytes, std::size_t offset, std::size_t count) {
+void reply::bulk(byte_view bytes, std::size_t offset, std::size_t count) {
   header('$', count);
   if (reserve(count))
     bytes.for_each_piece(offset, count, [this](std::string_view piece) { buffer_ += piece; });

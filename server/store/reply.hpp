@@ -13,7 +13,7 @@
 
 namespace troupe::store {
 
-class byte_string;
+class byte_view;
 class memory_budget;
 
 /// Builds a reply. The caller must write as many elements as each array, map or set header declares.
@@ -47,7 +47,7 @@ class reply {
   /// Header for `count` pairs: nested arrays in RESP3, one flat array in RESP2.
   void pairs(std::size_t count) { header('&', count); }
   /// A bulk string with a part of a stored one. Precondition: offset + count <= bytes.size().
-  void bulk(const byte_string& bytes, std::size_t offset, std::size_t count);
+  void bulk(byte_view bytes, std::size_t offset, std::size_t count);
   void ok() { append_raw("+OK\r\n"); }
 
   /// Appends bytes that are already encoded. They do not count as an error.

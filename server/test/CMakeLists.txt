@@ -6,7 +6,8 @@ troupe_test(test_server_units UNIT
   LIBRARIES troupe_server_actors troupe_server_disk troupe_peer troupe_workload troupe_counted_heap
             troupe_client_ports troupe_rdb_reader troupe_test_fixtures troupe_test_property)
 troupe_test_sources(test_server_units random OPTIMIZE
-  store/heap_oracle_test.cpp store/item_table_test.cpp store/keyspace_fixture.cpp store/keyspace_test.cpp
+  store/heap_oracle_test.cpp store/item_record_test.cpp store/item_table_test.cpp
+  store/keyspace_fixture.cpp store/keyspace_test.cpp
   store/redis_comparison_test.cpp store/tree_test.cpp)
 troupe_test_sources(test_server_units store store/*.cpp store/lua/*.cpp cluster/*.cpp replication/*.cpp disk/*.cpp)
 troupe_test_sources(test_server_units resp PRECOMPILE caf resp/*.cpp router/*.cpp net/*.cpp)

@@ -14,9 +14,9 @@ const cluster::import_chunk* as_first_chunk(const cluster::operation& op) {
 }
 
 /// The groups of a stream have times, which a move changes.
-std::string content_of(const store::item& data) {
+std::string content_of(const store::item_view& data) {
   auto content = fmt::format("{} of {}: ", type_name(data.value), store::element_count(data.value));
-  auto without_times = data.value;
+  auto without_times = data.value.copy();
   if (auto* const entries = without_times.as<store::stream>())
     while (!entries->groups().empty())
       entries->take_group(std::string(entries->groups().at(0).key.view()));
@@ -125,9 +125,9 @@ handover_checker::slot_image handover_checker::image_of(const store::keyspace_st
                                                         cluster::hash_slot slot) {
   slot_image image;
   const auto& database = keys.databases.front();
-  for (const auto& [key, item] : database.items())
-    if (cluster::slot_of(key.view()) == slot && !database.is_expired(*item))
-      image.emplace(key.view(), key_image{content_of(*item), item->expires_at, deadline(*item),
+  for (const auto& [hash, item] : database.items())
+    if (cluster::slot_of(item.key()) == slot && !database.is_expired(*item))
+      image.emplace(item.key(), key_image{content_of(*item), item->expires_at, deadline(*item),
                                           has_field_expiries(*item)});
   return image;
 }

@@ -154,9 +154,9 @@ std::string sharded_cluster::unrest(std::size_t index) const {
   if (std::any_of(databases.begin() + 1, databases.end(),
                   [](const auto& any) { return any.allocated_bytes() > 0; }))
     return "has staged keys";
-  for (const auto& [key, item] : databases[0].items())
-    if (state.table.find(cluster::slot_of(key.view())).owner != state.name && !databases[0].is_expired(*item))
-      return fmt::format("has the foreign key {}", key.view());
+  for (const auto& [hash, item] : databases[0].items())
+    if (state.table.find(cluster::slot_of(item.key())).owner != state.name && !databases[0].is_expired(*item))
+      return fmt::format("has the foreign key {}", item.key());
   const auto& nodes = shard(index);
   const auto has_applied_all = [&](replica_id id) {
     return nodes.state(id).applied().value == nodes.committed().size();

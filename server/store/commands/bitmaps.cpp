@@ -19,9 +19,7 @@ bool get_bit(std::string_view bytes, std::size_t index) {
          (static_cast<unsigned char>(bytes[index / 8]) >> (7 - index % 8) & 1) != 0;
 }
 
-bool get_bit(const byte_string& str, std::size_t index) {
-  return get_bit(str.piece_at(index / 8), index % 8);
-}
+bool get_bit(byte_view str, std::size_t index) { return get_bit(str.piece_at(index / 8), index % 8); }
 
 char with_bit(char byte, std::size_t index, bool bit) {
   const auto mask = static_cast<unsigned char>(0x80 >> index % 8);
@@ -29,10 +27,8 @@ char with_bit(char byte, std::size_t index, bool bit) {
   return static_cast<char>(bit ? old | mask : old & ~mask);
 }
 
-const byte_string& lookup_string(const command_context& ctx, std::string_view key) {
-  static const byte_string empty;
-  const auto* const str = ctx.find<byte_string>(key);
-  return str ? *str : empty;
+byte_view lookup_string(const command_context& ctx, std::string_view key) {
+  return ctx.find<byte_string>(key).value_or(byte_view());
 }
 
 /// @param width  the field width that `#N` is multiplied by; 0 disallows that syntax
@@ -126,7 +122,7 @@ auto fastest_counter() { return count_ones; }
 #endif
 
 /// Precondition: `bits` is not empty.
-std::size_t count_bits(meter& usage, const byte_string& text, range bits) {
+std::size_t count_bits(meter& usage, byte_view text, range bits) {
   std::size_t count = 0;
   text.for_each_piece(bits.begin / 8, (bits.end + 7) / 8 - bits.begin / 8, [&](std::string_view piece) {
     usage.poll();
@@ -151,7 +147,7 @@ std::size_t count_leading(std::string_view bytes, char value) {
 }
 
 /// The offset of the first of these bytes that has another value, or their end.
-std::size_t skip_bytes(meter& usage, const byte_string& str, range bytes, char value) {
+std::size_t skip_bytes(meter& usage, byte_view str, range bytes, char value) {
   while (bytes.begin < bytes.end) {
     usage.poll();
     const auto piece = str.piece_at(bytes.begin).substr(0, bytes.size());
@@ -165,7 +161,7 @@ std::size_t skip_bytes(meter& usage, const byte_string& str, range bytes, char v
 
 void bitcount(command_context& ctx) {
   const bit_range requested(ctx, 2);
-  const auto* const str = ctx.find<byte_string>(ctx[1]);
+  const auto str = ctx.find<byte_string>(ctx[1]);
   // Unlike in BITPOS, `-1 -2` is empty even for a string of one byte.
   if (!str || (requested.start < 0 && requested.end < requested.start))
     return ctx.out.integer(0);
@@ -178,7 +174,7 @@ void bitpos(command_context& ctx) {
   if (bit != 0 && bit != 1)
     throw command_error{"ERR The bit argument must be 1 or 0."};
   const bit_range requested(ctx, 3);
-  const auto* const str = ctx.find<byte_string>(ctx[1]);
+  const auto str = ctx.find<byte_string>(ctx[1]);
   if (!str) {
     ctx.out.integer(bit == 1 ? -1 : 0);
     return;
@@ -210,7 +206,7 @@ void combine(char* target, std::string_view other, Operation operation) {
 
 /// The same for strings, whose pages begin at the same offsets.
 template <class Operation>
-void combine(byte_string& target, const byte_string& other, Operation operation) {
+void combine(byte_string& target, byte_view other, Operation operation) {
   for (std::size_t offset = 0; offset < other.size(); offset += byte_string::page_bytes) {
     char* const page = target.mutable_piece_at(offset).data(); // first, because `other` may be the target
     combine(page, other.piece_at(offset), operation);
@@ -229,7 +225,7 @@ void bitop(command_context& ctx) {
   for (const auto key : ctx.args_from(3))
     size = std::max(size, lookup_string(ctx, key).size());
   ctx.meter().announce(allocation_size(size));
-  auto result = lookup_string(ctx, ctx[3]);
+  auto result = lookup_string(ctx, ctx[3]).copy();
   result.extend(size);
   auto common_size = size;
   for (const auto key : ctx.args_from(4)) {
@@ -281,7 +277,7 @@ struct field_type {
   }
   /// The number of bytes that a field at this bit offset touches.
   std::size_t bytes_at(std::size_t offset) const { return (offset % 8 + width + 7) / 8; }
-  std::int64_t read(const byte_string& str, std::size_t offset) const {
+  std::int64_t read(byte_view str, std::size_t offset) const {
     const auto bytes = str.substr(offset / 8, bytes_at(offset));
     std::uint64_t bits = 0;
     for (unsigned bit = 0; bit < width; ++bit)

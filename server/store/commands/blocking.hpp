@@ -42,7 +42,7 @@ inline void report_no_data(const command_context& ctx) {
 template <class Collection>
 std::optional<std::string_view> first_ready_key(const command_context& ctx, arg_span keys) {
   for (const auto key : keys) {
-    const auto* const stored = ctx.db().find(key);
+    const auto stored = ctx.db().find(key);
     if (!stored || (ctx.state().blocking.phase == blocking_phase::retry && !stored->value.as<Collection>()))
       continue;
     ctx.find<Collection>(key); // throws WRONGTYPE for other types

@@ -18,7 +18,7 @@ rdb::dialect configured_dialect(const command_context& ctx) {
 }
 
 void dump(command_context& ctx) {
-  const auto* const stored = ctx.db().find(ctx[1]);
+  const auto stored = ctx.db().find(ctx[1]);
   if (!stored)
     return ctx.out.null();
   ctx.meter().announce(value_bytes(stored->value));

@@ -89,7 +89,7 @@ void expire_generic(command_context& ctx, time_unit unit, time_base base) {
   expire_flags flags;
   flags.parse(ctx, {3, ctx.size()});
   const auto expires_at = to_expire_time(ctx, ctx.integer_arg(2), unit, base);
-  const auto* const stored = ctx.db().find(ctx[1]);
+  const auto stored = ctx.db().find(ctx[1]);
   const bool is_set = stored && flags.allow(stored->expires_at, expires_at);
   if (is_set && stored->expires_at != expires_at) // a pipeline may repeat one time after each of its pops
     set_held_expiry(ctx, ctx[1], expires_at);
@@ -105,7 +105,7 @@ void expireat(command_context& ctx) { expire_generic(ctx, time_unit::seconds, ti
 void pexpireat(command_context& ctx) { expire_generic(ctx, time_unit::milliseconds, time_base::unix_epoch); }
 
 void persist(command_context& ctx) {
-  const auto* const stored = ctx.db().find(ctx[1]);
+  const auto stored = ctx.db().find(ctx[1]);
   const bool is_changed = stored && stored->expires_at != max_wall_time;
   if (stored) // held elements can have a TTL although their key, which was created again, has none
     set_held_expiry(ctx, ctx[1], max_wall_time);
@@ -116,7 +116,7 @@ void persist(command_context& ctx) {
 
 /// Replies with the expiry time relative to `base`, -1 if the key has no TTL, or -2 if it does not exist.
 void ttl_generic(command_context& ctx, time_unit unit, time_base base) {
-  const auto* const stored = ctx.db().find(ctx[1]);
+  const auto stored = ctx.db().find(ctx[1]);
   ctx.out.integer(stored ? ttl_reply(ctx, stored->expires_at, unit, base) : -2);
 }
 void ttl(command_context& ctx) { ttl_generic(ctx, time_unit::seconds, time_base::now); }

@@ -184,23 +184,23 @@ std::string encode(const register_array& registers) {
   return bytes ? std::move(*bytes) : encode_dense(registers);
 }
 
-bool is_dense(const byte_string& str) { return str.first_page()[encoding_offset] == dense; }
+bool is_dense(byte_view str) { return str.first_page()[encoding_offset] == dense; }
 
-bool has_valid_header(const byte_string& str) {
+bool has_valid_header(byte_view str) {
   const auto bytes = str.first_page();
   return bytes.size() >= header_size && bytes.starts_with(magic) &&
          (is_dense(str) ? str.size() == dense_size : bytes[encoding_offset] == sparse);
 }
 
-/// Returns null if the key does not exist. Throws WRONGTYPE if the value is not a HyperLogLog.
-const byte_string* find_hll(const command_context& ctx, std::string_view key) {
-  const auto* const str = ctx.find<byte_string>(key);
+/// Returns nullopt if the key does not exist. Throws WRONGTYPE if the value is not a HyperLogLog.
+std::optional<byte_view> find_hll(const command_context& ctx, std::string_view key) {
+  const auto str = ctx.find<byte_string>(key);
   if (str && !has_valid_header(*str))
     throw command_error{"WRONGTYPE Key is not a valid HyperLogLog string value."};
   return str;
 }
 
-register_array decode(const byte_string& str) {
+register_array decode(byte_view str) {
   if (is_dense(str))
     return decode_dense(str.first_page());
   if (str.size() > header_size + 2 * register_count) // an opcode has two bytes at most
@@ -212,7 +212,7 @@ register_array decode(const byte_string& str) {
 register_array merge_registers(const command_context& ctx, arg_span keys) {
   register_array registers{};
   for (const auto key : keys)
-    if (const auto* const bytes = find_hll(ctx, key)) {
+    if (const auto bytes = find_hll(ctx, key)) {
       const auto other = decode(*bytes);
       for (std::size_t n = 0; n < register_count; ++n)
         registers[n] = std::max(registers[n], other[n]);
@@ -320,7 +320,7 @@ bool add_to_dense(write_guard<byte_string>& value, arg_span elements) {
 }
 
 void pfadd(command_context& ctx) {
-  const auto* const found = find_hll(ctx, ctx[1]);
+  const auto found = find_hll(ctx, ctx[1]);
   auto value = ctx.open_for_write<byte_string>(ctx[1]);
   bool is_changed = !found;
   if (found && is_dense(*found)) {
@@ -365,7 +365,7 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 
-std::optional<std::string> canonical_hyperloglog(const byte_string& bytes) {
+std::optional<std::string> canonical_hyperloglog(byte_view bytes) {
   if (!hyperloglogs::has_valid_header(bytes))
     return std::nullopt;
   try {

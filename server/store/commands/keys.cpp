@@ -22,12 +22,12 @@ void del(command_context& ctx) {
 void exists(command_context& ctx) {
   std::int64_t found = 0;
   for (const auto key : ctx.args_from(1))
-    found += ctx.db().find(key) != nullptr;
+    found += ctx.db().find(key).has_value();
   ctx.out.integer(found);
 }
 
 void type(command_context& ctx) {
-  const auto* const stored = ctx.db().find(ctx[1]);
+  const auto stored = ctx.db().find(ctx[1]);
   ctx.out.simple(stored ? type_name(stored->value) : "none");
 }
 
@@ -36,8 +36,8 @@ void keys(command_context& ctx) {
   for (const auto& entry : ctx.db().items()) {
     if (ctx.db().is_expired(*entry.value)) // some nodes may have removed it already
       continue;
-    if (ctx.matches(ctx[1], entry.key.view()))
-      found.push_back(entry.key.view());
+    if (ctx.matches(ctx[1], entry.value.key()))
+      found.push_back(entry.value.key());
   }
   ctx.out.array(found.size());
   for (const auto key : found)
@@ -51,9 +51,9 @@ void scan(command_context& ctx) {
   // Skip expired keys: nodes reclaim them at different times.
   const auto exists = [&ctx](const item_table::entry& entry) { return !ctx.db().is_expired(*entry.value); };
   const auto cursor = store::scan(ctx.db().items(), options, exists, [&](const item_table::entry& entry) {
-    if (options.matches(ctx, entry.key.view()) &&
+    if (options.matches(ctx, entry.value.key()) &&
         (!options.type || *options.type == type_name(entry.value->value)))
-      found.push_back(entry.key.view());
+      found.push_back(entry.value.key());
   });
   reply_scan(ctx, cursor, found);
 }
@@ -68,7 +68,7 @@ void randomkey(command_context& ctx) {
   while (ctx.db().is_expired(*entry->value))
     if (++entry == items.end())
       entry = items.begin();
-  ctx.out.bulk(entry->key.view());
+  ctx.out.bulk(entry->value.key());
 }
 
 void rename(command_context& ctx) {
@@ -129,11 +129,11 @@ void copy(command_context& ctx) {
   if (db_index == ctx.db_index() && ctx[1] == ctx[2])
     throw same_key_error();
   auto& target = ctx.state().databases[db_index];
-  const auto* const source = ctx.db().find(ctx[1]);
+  const auto source = ctx.db().find(ctx[1]);
   const bool is_copied = source && (replace || !target.find(ctx[2]));
   if (is_copied) {
     target.announce_replacement(ctx[2]);
-    target.put(ctx[2], value(source->value), source->expires_at);
+    target.put(ctx[2], source->value.copy(), source->expires_at);
   }
   ctx.out.integer(is_copied);
 }
@@ -208,11 +208,11 @@ std::string_view string_encoding(std::string_view key, std::string_view text, bo
 
 /// Strings and lists have one encoding here, so they get the name that Valkey would give their contents.
 void object_encoding(command_context& ctx) {
-  const auto* const stored = ctx.db().find(ctx[2]);
-  if (stored == nullptr)
+  const auto stored = ctx.db().find(ctx[2]);
+  if (!stored)
     return ctx.out.null();
   ctx.out.bulk(stored->value.visit([&]<class T>(const T& typed) -> std::string_view {
-    if constexpr (std::is_same_v<T, byte_string>)
+    if constexpr (std::is_same_v<T, byte_view>)
       return string_encoding(ctx[2], typed.first_page(), stored->expires_at != max_wall_time);
     else if constexpr (std::is_same_v<T, list>)
       return list_encoding(typed);

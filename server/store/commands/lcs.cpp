@@ -90,11 +90,11 @@ void reply_range(reply& out, std::size_t begin, std::size_t size) {
   out.integer(static_cast<std::int64_t>(begin + size - 1));
 }
 
-byte_string lookup_string(const command_context& ctx, std::string_view key) {
-  const auto* const stored = ctx.db().find(key);
+byte_view lookup_string(const command_context& ctx, std::string_view key) {
+  const auto stored = ctx.db().find(key);
   if (!stored)
     return {};
-  const auto* const str = stored->value.as<byte_string>();
+  const auto str = stored->value.as<byte_string>();
   if (!str)
     throw command_error{"ERR The specified keys must contain string values"};
   return *str;

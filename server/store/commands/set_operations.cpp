@@ -87,7 +87,7 @@ struct arguments {
     if (numkeys > ctx.size() - first - 1)
       throw command_error::syntax();
     for (const auto key : ctx.args_from(first + 1).first(numkeys)) {
-      const auto* const stored = ctx.db().find(key);
+      const auto stored = ctx.db().find(key);
       source input{stored ? stored->value.as<sorted_set>() : nullptr,
                    stored ? stored->value.as<set>() : nullptr};
       if (stored && !input.zset && !input.plain_set)

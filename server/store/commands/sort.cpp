@@ -67,7 +67,8 @@ struct sort_options {
   bool is_unsorted() const { return by_pattern && by_pattern->find('*') == std::string_view::npos; }
 };
 
-std::vector<std::string_view> collect_elements(const command_context& ctx, const item* stored) {
+std::vector<std::string_view> collect_elements(const command_context& ctx,
+                                               const std::optional<item_view>& stored) {
   std::vector<std::string_view> result;
   if (!stored)
     return result;
@@ -90,10 +91,10 @@ std::vector<std::string_view> collect_elements(const command_context& ctx, const
 class string_copies {
  public:
   /// Valid as long as this object and the string are.
-  std::string_view view(meter& usage, const byte_string& str) {
+  std::string_view view(meter& usage, byte_view str) {
     if (str.page_count() == 0)
       return str.first_page();
-    auto& copy = copies_[&str];
+    auto& copy = copies_[str.owner()];
     if (copy.empty()) {
       usage.announce(str.size());
       copy = str.substr(0);
@@ -120,11 +121,11 @@ std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, st
   const auto key_end = has_field ? arrow : pattern.size();
   std::string key(pattern.substr(0, star));
   (key += element) += pattern.substr(star + 1, key_end - star - 1);
-  const auto* const stored = ctx.db().find(key);
+  const auto stored = ctx.db().find(key);
   if (!stored)
     return {};
   if (!has_field) {
-    const auto* const str = stored->value.as<byte_string>();
+    const auto str = stored->value.as<byte_string>();
     return str ? std::optional(copies.view(ctx.meter(), *str)) : std::nullopt;
   }
   const auto* const fields = stored->value.as<hash>();
@@ -196,7 +197,7 @@ void emit(command_context& ctx, const sort_options& options, arg_span elements) 
 
 void sort(command_context& ctx, bool may_store) {
   sort_options options(ctx, may_store);
-  const auto* const stored = ctx.db().find(ctx[1]);
+  const auto stored = ctx.db().find(ctx[1]);
   auto elements = collect_elements(ctx, stored);
   if (options.is_unsorted() && stored && stored->value.as<set>() &&
       (options.destination || ctx.is_in_script())) {

@@ -320,7 +320,7 @@ stream_read_layout locate_stream_options(arg_span args) {
 
 std::optional<std::size_t> count_undelivered(const database& db, std::string_view key,
                                              std::string_view group) {
-  const auto* const stored = db.find(key);
+  const auto stored = db.find(key);
   const auto* const stream_value = stored ? stored->value.as<stream>() : nullptr;
   const auto* const found = stream_value ? stream_value->find_group(group) : nullptr;
   if (!found)

@@ -20,7 +20,7 @@ namespace strings {
 
 namespace {
 
-void reply_value(command_context& ctx, const byte_string* value) {
+void reply_value(command_context& ctx, const std::optional<byte_view>& value) {
   value ? ctx.out.bulk(*value, 0, value->size()) : ctx.out.null();
 }
 
@@ -61,17 +61,17 @@ struct set_options {
 
 void set(command_context& ctx) {
   const set_options options(ctx);
-  const auto* const old = options.needs_old_value() ? ctx.db().find(ctx[1]) : nullptr;
+  const auto old = options.needs_old_value() ? ctx.db().find(ctx[1]) : std::nullopt;
   if (options.returns_old_value || options.expected)
     ctx.find<byte_string>(ctx[1]); // throws WRONGTYPE for other types
   bool is_set = true;
   if (options.expected)
     is_set = old && *old->value.as<byte_string>() == *options.expected;
   else if (options.if_missing || options.if_exists)
-    is_set = options.if_exists == (old != nullptr);
+    is_set = options.if_exists == old.has_value();
 
   if (options.returns_old_value)
-    reply_value(ctx, old ? old->value.as<byte_string>() : nullptr);
+    reply_value(ctx, old ? old->value.as<byte_string>() : std::nullopt);
   else
     is_set ? ctx.out.ok() : ctx.out.null();
   if (!is_set)
@@ -118,7 +118,7 @@ void getex(command_context& ctx) {
     else if (is_persist || !accept_expire_option(args, expire_option))
       throw command_error::syntax();
   }
-  const auto* const value = ctx.find<byte_string>(ctx[1]);
+  const auto value = ctx.find<byte_string>(ctx[1]);
   const auto expires_at = value && expire_option ? parse_expire_time(ctx, *expire_option) : max_wall_time;
   reply_value(ctx, value);
   if (expires_at <= ctx.now() && ctx.state().version >= cluster::getex_deletion_version)
@@ -128,15 +128,15 @@ void getex(command_context& ctx) {
 }
 
 void delifeq(command_context& ctx) {
-  const auto* const value = ctx.find<byte_string>(ctx[1]);
+  const auto value = ctx.find<byte_string>(ctx[1]);
   ctx.out.integer(value && *value == ctx[2] && ctx.db().erase(ctx[1]));
 }
 
 void mget(command_context& ctx) {
   ctx.out.array(ctx.size() - 1);
   for (const auto key : ctx.args_from(1)) {
-    const auto* const stored = ctx.db().find(key);
-    reply_value(ctx, stored ? stored->value.as<byte_string>() : nullptr);
+    const auto stored = ctx.db().find(key);
+    reply_value(ctx, stored ? stored->value.as<byte_string>() : std::nullopt);
   }
 }
 
@@ -201,7 +201,7 @@ void msetex(command_context& ctx) {
       return ctx.out.integer(0);
   for (std::size_t n = 2; n < options.pairs_end; n += 2) {
     ctx.meter().poll();
-    const auto* const old = options.keep_ttl ? ctx.db().find(ctx[n]) : nullptr;
+    const auto old = options.keep_ttl ? ctx.db().find(ctx[n]) : std::nullopt;
     if (const auto expires_at = old ? old->expires_at : options.expires_at; expires_at <= ctx.now())
       ctx.db().erase(ctx[n]);
     else
@@ -211,7 +211,7 @@ void msetex(command_context& ctx) {
 }
 
 void strlen(command_context& ctx) {
-  const auto* const value = ctx.find<byte_string>(ctx[1]);
+  const auto value = ctx.find<byte_string>(ctx[1]);
   reply_size(ctx, value ? value->size() : 0);
 }
 
@@ -226,7 +226,7 @@ void append(command_context& ctx) {
 void getrange(command_context& ctx) {
   const auto start = ctx.integer_arg(2);
   const auto end = ctx.integer_arg(3);
-  const auto* const value = ctx.find<byte_string>(ctx[1]);
+  const auto value = ctx.find<byte_string>(ctx[1]);
   const bool is_backwards = start < 0 && end < 0 && start > end;
   const auto slice = value && !is_backwards ? byte_range(start, end, value->size()) : range();
   value ? ctx.out.bulk(*value, slice.begin, slice.size()) : ctx.out.bulk("");
@@ -246,7 +246,7 @@ void setrange(command_context& ctx) {
 }
 
 /// A full page is already too long for a number, so the other pages do not matter.
-std::string_view number_text(const byte_string& value) { return value.first_page(); }
+std::string_view number_text(byte_view value) { return value.first_page(); }
 
 void incr_generic(command_context& ctx, std::int64_t delta) {
   auto value = ctx.open_for_write<byte_string>(ctx[1]);
@@ -256,7 +256,7 @@ void incr_generic(command_context& ctx, std::int64_t delta) {
   std::int64_t sum = 0;
   if (__builtin_add_overflow(*old, delta, &sum))
     throw command_error{"ERR increment or decrement would overflow"};
-  value.mutate().assign(std::to_string(sum));
+  value.assign(std::to_string(sum));
   ctx.out.integer(sum);
 }
 void incr(command_context& ctx) { incr_generic(ctx, 1); }
@@ -277,7 +277,7 @@ void incrbyfloat(command_context& ctx) {
   if (sum->empty())
     throw command_error{"ERR increment would produce NaN or Infinity"};
   ctx.out.bulk(*sum);
-  value.mutate().assign(*sum);
+  value.assign(*sum);
 }
 
 std::size_t elements_of_set(arg_span args) {

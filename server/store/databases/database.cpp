@@ -4,18 +4,27 @@ namespace troupe::store {
 
 namespace {
 
-/// Includes the item's entries in the table and in the expiry index.
-std::size_t memory_cost(const hashed_key& key, const item& data) {
-  const auto expiry_bytes = has_field_expiries(data)           ? hash_expiry_index::entry_bytes
-                            : data.expires_at != max_wall_time ? expire_index::entry_bytes
-                                                               : 0;
-  return item_bytes + item_table::entry_bytes + expiry_bytes + key.bytes.heap_bytes() +
-         value_bytes(data.value);
+/// Includes the key's entries in the table and in the expiry indexes. It is part of the log's semantics.
+key_memory memory_of(const item_record& record) {
+  // With their share of spare capacity and of inner nodes. 0.5.0 has an item of 48 bytes, and an entry of 40.
+  constexpr std::size_t table_entry_bytes = 24, expiry_entry_bytes = 40, old_fixed_bytes = 88;
+  const auto data = *record;
+  const auto expiry_bytes = expiry_entry_bytes * (has_field_expiries(data)           ? 2
+                                                  : data.expires_at != max_wall_time ? 1
+                                                                                     : 0);
+  const auto content_bytes = value_bytes(data.value);
+  const auto bytes = table_entry_bytes + record.heap_bytes() + (record.has_string() ? 0 : content_bytes);
+  const auto old_bytes =
+      old_fixed_bytes + compact_string::heap_bytes_for(record.key().size()) + content_bytes;
+  expects(bytes <= old_bytes);
+  return {bytes + expiry_bytes, old_bytes - bytes};
 }
+
+hashed_key copy_key(const item_table::entry& slot) { return hashed_key(slot.sort_key()); }
 
 /// The expiry of a field must invalidate WATCH at once, whenever the field is reclaimed. The version of a
 /// hash therefore includes the time at which its next field expires.
-std::uint64_t with_field_expiry(std::uint64_t version, const item& data, wall_time now) {
+std::uint64_t with_field_expiry(std::uint64_t version, const item_view& data, wall_time now) {
   const auto next = has_field_expiries(data) ? data.value.as<hash>()->next_expiry(now) : max_wall_time;
   if (next == max_wall_time)
     return version;
@@ -27,34 +36,36 @@ std::uint64_t with_field_expiry(std::uint64_t version, const item& data, wall_ti
 } // namespace
 
 std::size_t database::expired_count() const {
-  return count_expired(expires_, shared_->now) + hash_expires_.expired_count(shared_->now);
+  return expires_.count_until(shared_->now) + hash_expires_.expired_count(shared_->now);
 }
 
 wall_time database::next_expiry() const {
-  return std::min(first_expiry_after(expires_, shared_->now), hash_expires_.first_due_time());
+  return std::min(expires_.time_at(expires_.count_until(shared_->now)), hash_expires_.first_due_time());
 }
 
 std::int64_t database::average_ttl_ms() const {
   constexpr std::size_t max_samples = 64;
-  const auto first = count_expired(expires_, shared_->now);
+  const auto first = expires_.count_until(shared_->now);
   const auto count = expires_.size() - first;
   const auto samples = std::min(count, max_samples);
   double sum = 0;
   for (std::size_t n = 0; n < samples; ++n) {
     const auto middle = first + (2 * n + 1) * count / (2 * samples); // of the n-th of `samples` equal ranges
-    sum += static_cast<double>(expires_.at(middle).key.time.ms - shared_->now.ms);
+    sum += static_cast<double>(expires_.time_at(middle).ms - shared_->now.ms);
   }
   constexpr double max_ttl_ms = 9e18; // fits the result type
   return samples == 0 ? 0
                       : static_cast<std::int64_t>(std::min(sum / static_cast<double>(samples), max_ttl_ms));
 }
 
-const item* database::find(std::string_view key) const {
+std::optional<item_view> database::find(std::string_view key) const {
   const auto* const found = items_.find(hashed(key));
-  const bool is_hit = found && !is_expired(*found->value);
+  auto data = found ? std::optional(*found->value) : std::nullopt;
+  if (data && is_expired(*data))
+    data.reset();
   if (shared_->counts_lookups)
-    ++(is_hit ? shared_->counters.hits : shared_->counters.misses);
-  return is_hit ? &*found->value : nullptr;
+    ++(data ? shared_->counters.hits : shared_->counters.misses);
+  return data;
 }
 
 void database::put(std::string_view key, value val, wall_time expires_at) {
@@ -63,50 +74,62 @@ void database::put(std::string_view key, value val, wall_time expires_at) {
 }
 
 void database::put_string(std::string_view key, std::string_view bytes, wall_time expires_at) {
-  replace(key, expires_at, [&](value& old) {
+  const auto overwrite = [&](item_record& old, std::uint64_t version) {
+    if (old.has_string())
+      return old.try_overwrite(bytes, expires_at, version);
     // Truncating a much longer string would free its pages all at once.
-    if (auto* const buffer = old.as<byte_string>();
-        buffer && buffer->size() <= byte_string::page_bytes + 2 * bytes.size())
-      buffer->assign(bytes);
-    else
-      shared_->lazy_free.add(std::exchange(old, byte_string(bytes)));
+    auto* const buffer = existing(old.exclusive_value()).as<byte_string>();
+    if (!buffer || buffer->size() > byte_string::page_bytes + 2 * bytes.size())
+      return false;
+    buffer->assign(bytes);
+    old.close(expires_at, version);
+    return true;
+  };
+  replace(key, overwrite, [&](const item_record* old, std::uint64_t version) {
+    return item_record(key, bytes, expires_at, version, old);
   });
   notify(key, key_change::written);
 }
 
-void database::assign(std::string_view key, value val, wall_time expires_at) {
-  replace(key, expires_at, [&](value& old) { shared_->lazy_free.add(std::exchange(old, std::move(val))); });
+void database::update_string(std::string_view key, std::string_view bytes) {
+  const auto* const old = items_.find(hashed(key));
+  const bool exists = old && !is_expired(*old->value);
+  if (!exists) // as `create_for_write` does, because versions are replicated
+    ++shared_->last_version;
+  put_string(key, bytes, exists ? old->value->expires_at : max_wall_time);
 }
 
-template <class Fill>
-void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
+void database::assign(std::string_view key, value val, wall_time expires_at) {
+  replace(
+      key, [](item_record&, std::uint64_t) { return false; },
+      [&](const item_record* old, std::uint64_t version) {
+        return item_record(key, {std::move(val), expires_at, version}, old);
+      });
+}
+
+template <class Overwrite, class Create>
+void database::replace(std::string_view key, Overwrite overwrite, Create create) {
   const auto view = hashed(key);
   auto* const slot = items_.find_mutable(view);
   const bool is_new = !slot || is_expired(*slot->value);
   if (is_new)
     shared_->watches.invalidate({index_, view.hash});
+  const auto version = ++shared_->last_version;
   if (slot) {
     save_for_undo(*slot);
-    untrack(slot->key, *slot->value);
+    untrack(*slot);
+    // A record that is shared with a snapshot or the undo log must not be modified.
+    if (slot->value.is_shared() || !overwrite(slot->value, version))
+      shared_->lazy_free.add(std::exchange(slot->value, create(&slot->value, version)));
+    track(*slot);
+  } else {
+    item_table::entry added{{view.hash}, create(nullptr, version)};
+    if (shared_->undo.is_active())
+      shared_->undo.add(undo_log::replaced_item{index_, copy_key(added), std::nullopt});
+    insert(std::move(added));
   }
-  // An item that is shared with a snapshot or the undo log must not be modified.
-  auto owned = slot && !slot->value.is_shared() ? std::move(slot->value) : shared_item({});
-  auto& data = owned.mutate();
-  fill(data.value);
-  data.expires_at = expires_at;
-  data.version = ++shared_->last_version;
-  if (slot) {
-    track(slot->key, data);
-    slot->value = std::move(owned);
-    if (is_new)
-      notify(key, key_change::created);
-    return;
-  }
-  hashed_key owned_key(view);
-  if (shared_->undo.is_active())
-    shared_->undo.add(undo_log::replaced_item{index_, owned_key, std::nullopt});
-  insert(std::move(owned_key), std::move(owned));
-  notify(key, key_change::created);
+  if (is_new)
+    notify(key, key_change::created);
 }
 
 bool database::erase(std::string_view key) {
@@ -123,32 +146,30 @@ void database::remove(const hashed_key_view& key) {
   shared_->lazy_free.add(extract(key));
 }
 
-shared_item database::extract(const hashed_key_view& key) {
-  auto& slot = existing(items_.find_mutable(key));
-  untrack(slot.key, *slot.value);
-  auto extracted = std::move(slot.value);
-  items_.erase(key);
-  return extracted;
+item_record database::extract(const hashed_key_view& key) {
+  auto erased = items_.erase(key);
+  untrack(erased);
+  return std::move(erased.value);
 }
 
-void database::insert(hashed_key key, shared_item stored) {
-  track(key, *stored);
-  items_.insert(std::move(key), std::move(stored));
+void database::insert(item_table::entry key) {
+  track(key);
+  items_.insert(std::move(key));
 }
 
 value database::take(std::string_view key) {
   const auto view = hashed(key);
   save_for_undo(existing(items_.find(view)));
-  return std::move(extract(view).mutate().value);
+  return extract(view).take_value();
 }
 
 void database::move(std::string_view key, database& target, std::string_view target_key) {
   const auto view = hashed(key);
   save_for_undo(existing(items_.find(view)));
   auto source = extract(view);
-  auto& data = source.mutate();
+  const auto expires_at = source->expires_at;
   target.announce_replacement(target_key);
-  target.assign(target_key, std::move(data.value), data.expires_at);
+  target.assign(target_key, source.take_value(), expires_at);
   notify(key, key_change::moved);
   target.notify(target_key, key_change::written);
 }
@@ -170,8 +191,7 @@ void database::drop_contents() {
   shared_->lazy_free.add(std::exchange(items_, {}));
   shared_->lazy_free.add(std::exchange(expires_, {}));
   hash_expires_.clear(shared_->lazy_free);
-  shared_->lazy_free.add(std::exchange(expiring_, {}));
-  bytes_ = 0;
+  memory_ = {};
 }
 
 void database::swap_with(database& other) {
@@ -185,47 +205,48 @@ void database::swap_with(database& other) {
 void database::set_expire(std::string_view key, wall_time expires_at) {
   const auto view = hashed(key);
   const bool is_patched = can_patch(key, 0);
-  auto& data = is_patched ? begin_patch(key) : begin_write(key);
-  if (is_patched)
-    prepare_patch(key, data, 0, 0);
-  data.expires_at = expires_at;
-  renew_version(view, data);
-  track(items_.find(view)->key, data);
+  auto& slot = existing(items_.find_mutable(view));
+  is_patched ? prepare_patch(key, 0, 0) : save_for_undo(slot);
+  untrack(slot);
+  finish_write(view, slot, expires_at);
   notify(key, expires_at == max_wall_time ? key_change::persisted : key_change::expire_set);
 }
 
-item& database::begin_write(std::string_view key) {
+value& database::begin_write(std::string_view key) {
   auto& slot = existing(items_.find_mutable(hashed(key)));
   save_for_undo(slot);
-  untrack(slot.key, *slot.value);
-  return slot.value.mutate();
+  untrack(slot);
+  return slot.value.open();
 }
 
 bool database::can_patch(std::string_view key, std::size_t offset) {
   if (!shared_->undo.is_active())
     return false;
   auto& stored = existing(items_.find_mutable(hashed(key))).value;
-  return !stored.is_shared() && shared_->undo.may_patch_string(*stored) &&
-         !stored.mutate().value.as<byte_string>()->is_shared_at(offset);
+  return stored.exclusive_value() && shared_->undo.may_patch_string(*stored) &&
+         !stored.exclusive_value()->as<byte_string>()->is_shared_at(offset);
 }
 
-item& database::begin_patch(std::string_view key) {
+value& database::begin_patch(std::string_view key) {
   auto& slot = existing(items_.find_mutable(hashed(key)));
-  untrack(slot.key, *slot.value);
-  return slot.value.mutate();
+  untrack(slot);
+  return slot.value.open();
 }
 
-void database::prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size) {
-  const auto& bytes = existing(data.value.as<byte_string>());
-  shared_->undo.add_patch({index_, items_.find(hashed(key))->key, data.expires_at, data.version, bytes.size(),
+void database::prepare_patch(std::string_view key, std::size_t offset, std::size_t size) {
+  const auto& slot = existing(items_.find(hashed(key)));
+  const auto data = *slot.value;
+  const auto bytes = data.value.as<byte_string>().value();
+  shared_->undo.add_patch({index_, copy_key(slot), data.expires_at, data.version, bytes.size(),
                            std::min(offset, bytes.size()), bytes.substr(offset, size)},
                           shared_->last_version + 1);
 }
 
-void database::end_write(std::string_view key, item& data, key_change kind) {
+void database::end_write(std::string_view key, key_change kind) {
   const auto view = hashed(key);
-  renew_version(view, data);
-  track(items_.find(view)->key, data);
+  auto& slot = existing(items_.find_mutable(view));
+  finish_write(view, slot, slot.value->expires_at);
+  const auto data = *slot.value;
   const bool became_empty = is_empty(data.value) || (has_field_expiries(data) && is_expired(data));
   if (became_empty)
     remove(view);
@@ -235,7 +256,7 @@ void database::end_write(std::string_view key, item& data, key_change kind) {
 }
 
 std::uint64_t database::watch_version(std::string_view key) const {
-  const auto* const found = find(key);
+  const auto found = find(key);
   return found ? with_field_expiry(std::max(found->version, touched_version_), *found, shared_->now)
                : shared_->watches.version_of({index_, hashed(key).hash});
 }
@@ -259,73 +280,54 @@ bool database::has_key_with_hash(std::uint64_t hash) const {
   return false;
 }
 
-void database::track(const hashed_key& key, const item& data) {
-  const auto cost = memory_cost(key, data);
-  bytes_ += cost;
-  if (has_field_expiries(data)) {
-    hash_expires_.insert(key, data);
+void database::track(const item_table::entry& key) {
+  const auto memory = memory_of(key.value);
+  memory_ += memory;
+  if (const auto data = *key.value; has_field_expiries(data)) {
+    hash_expires_.insert(key, memory);
     shared_->earliest_expiry = std::min(shared_->earliest_expiry, hash_expires_.first_due_time());
   } else if (data.expires_at != max_wall_time) {
-    expires_.insert({data.expires_at, key});
+    expires_.insert(expiry_index::entry_for(data.expires_at, key, memory));
     shared_->earliest_expiry = std::min(shared_->earliest_expiry, data.expires_at);
   }
-  if (const auto time = deadline(data); time != max_wall_time)
-    add_expiring_bytes(time, cost);
 }
 
-void database::add_expiring_bytes(wall_time time, std::size_t bytes) {
-  if (expiring_.find(time))
-    expiring_.update(time, [bytes](std::size_t& sum) { sum += bytes; });
-  else
-    expiring_.insert(time, bytes);
-}
-
-void database::untrack(const hashed_key& key, const item& data) {
-  const auto cost = memory_cost(key, data);
-  bytes_ -= cost;
-  if (has_field_expiries(data))
-    hash_expires_.erase(key, data);
+void database::untrack(const item_table::entry& key) {
+  memory_ -= memory_of(key.value);
+  if (const auto data = *key.value; has_field_expiries(data))
+    hash_expires_.erase(key);
   else if (data.expires_at != max_wall_time)
-    expires_.erase(expire_entry{data.expires_at, key});
-  const auto time = deadline(data);
-  if (time == max_wall_time)
-    return;
-  if (existing(expiring_.find(time)).value > cost)
-    expiring_.update(time, [cost](std::size_t& sum) { sum -= cost; });
-  else
-    expiring_.erase(time);
+    expires_.erase(data.expires_at, key);
 }
 
 wall_time database::active_expire(std::size_t max_keys) {
-  for (; !expires_.empty(); --max_keys) {
-    const auto first = expires_.at(0).key;
-    if (first.time > shared_->now || max_keys == 0)
-      return std::min(first.time, hash_expires_.first_due_time());
-    remove(first.key);
+  for (; max_keys > 0 && !expires_.empty() && expires_.time_at(0) <= shared_->now; --max_keys) {
+    const auto key = expires_.key_at(0);
+    remove(key);
     shared_->counters.expired_keys += !is_hidden();
-    notify(first.key.view(), key_change::expired);
+    notify(key.view(), key_change::expired);
   }
-  return hash_expires_.first_due_time();
+  return std::min(expires_.time_at(0), hash_expires_.first_due_time());
 }
 
 void database::expire_fields(std::size_t max_fields) {
   while (max_fields > 0 && has_overdue_fields(shared_->now)) {
-    const auto key = hash_expires_.first().key;
-    if (const auto& stored = *items_.find(key)->value; is_expired(stored)) {
+    const auto key = hash_expires_.first_key();
+    if (const auto stored = *items_.find(key)->value; is_expired(stored)) {
       remove_expired_hash(key, stored);
       --max_fields;
       continue;
     }
-    auto& data = begin_write(key.view()); // keeps its version: no command can see this change
-    const auto erased = data.value.as<hash>()->erase_expired(shared_->now, max_fields);
+    // The hash keeps its layout, and its version: no command can see this change.
+    const auto erased = begin_write(key.view()).as<hash>()->erase_expired(shared_->now, max_fields);
     max_fields -= erased;
     count_expired_fields(erased);
-    track(key, data);
+    track(existing(items_.find(key)));
     notify(key.view(), key_change::fields_expired);
   }
 }
 
-void database::remove_expired_hash(const hashed_key& key, const item& data) {
+void database::remove_expired_hash(const hashed_key& key, const item_view& data) {
   const bool has_key_expired = deadline(data) == data.expires_at;
   shared_->counters.expired_keys += has_key_expired && !shared_->undo.is_active() && !is_hidden();
   count_expired_fields(has_key_expired ? 0 : element_count(data.value));
@@ -339,37 +341,55 @@ void database::remove_expired_hash(const hashed_key& key, const item& data) {
 
 void database::report_expiring(wall_time until) const {
   auto& events = shared_->events;
-  for (auto rank = count_expired(expires_, shared_->now);
-       rank < expires_.size() && events.wants_modified_keys(); ++rank) {
-    const auto next = expires_.at(rank).key;
-    if (next.time > until)
+  for (auto rank = expires_.count_until(shared_->now); rank < expires_.size() && events.wants_modified_keys();
+       ++rank) {
+    if (expires_.time_at(rank) > until)
       return;
-    events.key_became_invisible(next.key.view());
+    events.key_became_invisible(expires_.key_at(rank).view());
   }
 }
 
-std::size_t database::used_bytes() const {
-  if (shared_->earliest_expiry > shared_->now)
-    return bytes_;
-  return bytes_ - expiring_.rank(wall_time{shared_->now.ms + 1});
+key_memory database::live_memory() const {
+  auto live = memory_;
+  live -= expires_.memory_until(shared_->now);
+  return live -= hash_expires_.expired_memory(shared_->now);
 }
 
 std::size_t database::used_bytes(std::string_view key) const {
   return used_bytes(existing(items_.find(hashed(key))));
 }
 
-std::size_t database::used_bytes(const item_table::entry& entry) {
-  return memory_cost(entry.key, *entry.value);
+std::size_t database::used_bytes(const item_table::entry& entry) const {
+  return shared_->used_bytes_of(memory_of(entry.value));
 }
 
-void database::append(hashed_key key, item data) { insert(std::move(key), shared_item(std::move(data))); }
+/// The keys come in the order of their hashes, so their expiry times are scattered over the index.
+void database::load(item_table::entry key) {
+  const auto data = *key.value;
+  if (data.expires_at == max_wall_time || has_field_expiries(data))
+    return insert(std::move(key));
+  const auto memory = memory_of(key.value);
+  memory_ += memory;
+  shared_->earliest_expiry = std::min(shared_->earliest_expiry, data.expires_at);
+  const bool is_long = key.value.key().size() > max_key_bytes_in_run;
+  loaded_expiries_.push_back(expiry_index::entry_for(data.expires_at, key, memory));
+  items_.insert(std::move(key));
+  if (loaded_expiries_.size() >= sorted_run_length(expires_.size()) || is_long) {
+    expires_.insert_all(loaded_expiries_);
+    loaded_expiries_.clear();
+  }
+}
+
+void database::finish_loading() {
+  auto rest = std::exchange(loaded_expiries_, {});
+  expires_.insert_all(rest);
+}
 
 void database::swap_contents(database& other) noexcept {
   std::swap(items_, other.items_);
   std::swap(expires_, other.expires_);
   std::swap(hash_expires_, other.hash_expires_);
-  std::swap(expiring_, other.expiring_);
-  std::swap(bytes_, other.bytes_);
+  std::swap(memory_, other.memory_);
   std::swap(touched_version_, other.touched_version_);
 }
 
@@ -379,7 +399,7 @@ bool database::try_untrack(const item_table::bucket& erased) {
   constexpr std::size_t reads_per_index_update = 16; // about their ratio in time
   if (erased.size() > reads_per_index_update * items_.size())
     return false;
-  const auto has_ttl = [](const item& data) {
+  const auto has_ttl = [](const item_view& data) {
     return data.expires_at != max_wall_time || has_field_expiries(data);
   };
   std::size_t keys_with_ttl = 0;
@@ -388,7 +408,7 @@ bool database::try_untrack(const item_table::bucket& erased) {
     if (has_ttl(*next->value))
       ++keys_with_ttl;
     else
-      bytes_ -= used_bytes(*next);
+      memory_ -= memory_of(next->value);
   }
   if (keys_with_ttl > items_.size())
     return false;
@@ -404,7 +424,7 @@ bool database::try_untrack(const item_table::bucket& erased) {
     }
     std::ranges::stable_sort(batch, {}, &timed_entry::first);
     for (const auto& [time, entry] : batch)
-      untrack(entry->key, *entry->value);
+      untrack(*entry);
   }
   return true;
 }
@@ -413,10 +433,9 @@ bool database::try_untrack(const item_table::bucket& erased) {
 void database::track_all() {
   expires_ = {};
   hash_expires_ = {};
-  expiring_ = {};
-  bytes_ = 0;
+  memory_ = {};
   for (const auto& entry : items_)
-    track(entry.key, *entry.value);
+    track(entry);
 }
 
 void database::erase_slot(cluster::hash_slot slot) {
@@ -433,11 +452,8 @@ void database::replace_slot(cluster::hash_slot slot, database& source) {
   source.save_contents_for_undo();
   items_.insert_slot(source.items_.extract_slot(slot));
   expects(source.items_.empty());
-  bytes_ += source.bytes_;
-  if (expires_.size() < source.expires_.size())
-    std::swap(expiring_, source.expiring_);
-  source.expiring_.for_each([this](const auto& sum) { add_expiring_bytes(sum.key, sum.value); });
-  merge_indexes(expires_, source.expires_);
+  memory_ += source.memory_;
+  expires_.merge(source.expires_);
   hash_expires_.merge(source.hash_expires_);
   source.drop_contents();
 }
@@ -447,43 +463,39 @@ void database::replace_slot(cluster::hash_slot slot, database& source) {
 void database::save_contents_for_undo() {
   if (shared_->undo.is_active())
     shared_->undo.add(undo_log::flushed_database{
-        index_,
-        boxed<undo_log::flushed_database::contents>({items_, expires_, hash_expires_, expiring_, bytes_})});
+        index_, boxed<undo_log::flushed_database::contents>({items_, expires_, hash_expires_, memory_})});
 }
 
 void database::save_for_undo(const item_table::entry& slot) {
   if (shared_->undo.protects(*slot.value))
-    shared_->undo.add(undo_log::replaced_item{index_, slot.key, slot.value});
+    shared_->undo.add(undo_log::replaced_item{index_, {slot.key.hash, {}}, slot.value});
 }
 
-void database::renew_version(const hashed_key_view& key, item& data) {
+void database::finish_write(const hashed_key_view& key, item_table::entry& slot, wall_time expires_at) {
   const auto version = ++shared_->last_version;
   if (shared_->undo.is_active())
-    shared_->undo.shrink_record(index_, key, data, version);
-  data.version = version;
+    shared_->undo.shrink_record(index_, key, slot.value, version);
+  slot.value.close(expires_at, version);
+  track(slot);
 }
 
 void database::undo(undo_log::replaced_item& change) {
-  if (change.patch) {
-    auto& newer = existing(items_.find_mutable(change.key)).value.mutate().value;
-    existing(packed_elements(change.old.value().mutate().value)) =
-        change.patch->restore(existing(packed_elements(newer)));
-  }
-  if (items_.find(change.key))
-    extract(change.key); // freeing it costs no more than the changes did
+  // Freeing the newer record costs no more than the changes did.
+  auto newer = items_.find(change.key()) ? std::optional(extract(change.key())) : std::nullopt;
+  if (change.patch)
+    existing(packed_elements(change.old.value().open())) =
+        change.patch->restore(existing(packed_elements(newer.value().open())));
   if (change.old)
-    insert(change.key, std::move(*change.old));
+    insert({{change.stored_key.hash}, std::move(*change.old)});
 }
 
 void database::undo(undo_log::patched_string& change) {
   auto stored = extract(change.key);
-  auto& data = stored.mutate();
-  data.expires_at = change.expires_at;
-  data.version = change.version;
-  auto& bytes = existing(data.value.as<byte_string>());
+  auto& bytes = existing(stored.open().as<byte_string>());
   bytes.resize(change.size);
   bytes.write_at(change.offset, change.bytes);
-  insert(change.key, std::move(stored));
+  stored.close(change.expires_at, change.version);
+  insert({{change.key.hash}, std::move(stored)});
 }
 
 void database::undo(undo_log::flushed_database& change) {
@@ -491,8 +503,7 @@ void database::undo(undo_log::flushed_database& change) {
   items_ = std::move(change.old->items);
   expires_ = std::move(change.old->expires);
   hash_expires_ = std::move(change.old->hash_expires);
-  expiring_ = std::move(change.old->expiring);
-  bytes_ = change.old->bytes;
+  memory_ = change.old->memory;
 }
 
 } // namespace troupe::store

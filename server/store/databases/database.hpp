@@ -26,11 +26,17 @@ struct keyspace_counters {
 /// The replicated state that the databases of a keyspace share. Copying is O(1), and a savepoint reverts all
 /// of it.
 struct db_metadata {
+  /// What keys count in `used_memory`.
+  std::size_t used_bytes_of(key_memory keys) const {
+    return keys.bytes + (has_old_memory_formula ? keys.saved : 0);
+  }
+
   wall_time now{0};               ///< timestamp of the last applied entry
   std::uint64_t last_version = 0; ///< the most recently assigned item version
   watch_table watches;
   unix_offset offset;
   bool is_sharded = false; ///< the keys are in slot order, and only database 0 is visible to clients
+  bool has_old_memory_formula = false; ///< see key_memory
 };
 
 /// Adds what this node keeps for itself. No reply to a write may depend on that.
@@ -60,12 +66,11 @@ class database {
     return shared_->is_sharded ? hash_with_slot(key) : hashed_key_view(key);
   }
   std::size_t size() const { return items_.size() - expired_count(); }
-  /// Returns null if the key is missing or expired.
-  const item* find(std::string_view key) const;
+  /// Returns nullopt if the key is missing or expired.
+  std::optional<item_view> find(std::string_view key) const;
   /// The number of live keys with a TTL.
   std::size_t expires_count() const {
-    return expires_.size() - count_expired(expires_, shared_->now) +
-           hash_expires_.key_ttl_count(shared_->now);
+    return expires_.size() - expires_.count_until(shared_->now) + hash_expires_.key_ttl_count(shared_->now);
   }
   /// The number of live hashes that store a field with a TTL.
   std::size_t field_ttl_key_count() const { return hash_expires_.live_count(shared_->now); }
@@ -86,6 +91,8 @@ class database {
   void put_string(std::string_view key, std::string_view bytes, wall_time expires_at = max_wall_time);
   /// Like `put`, but leaves the write notification to the `end_write` that follows.
   void create_for_write(std::string_view key, value val) { assign(key, std::move(val), max_wall_time); }
+  /// Like `put_string`, but keeps the TTL.
+  void update_string(std::string_view key, std::string_view bytes);
   /// Returns whether the key existed.
   bool erase(std::string_view key);
   /// Removes a key without events, and returns its value. Precondition: the key exists.
@@ -98,18 +105,18 @@ class database {
   /// Sets the expiry time; `max_wall_time` removes it. Precondition: the key exists.
   void set_expire(std::string_view key, wall_time expires_at);
 
-  /// Returns the item for modification. The caller must then call `end_write`. Precondition: the key exists.
-  item& begin_write(std::string_view key);
+  /// Returns the value for modification. The caller must then call `end_write`. Precondition: the key exists.
+  value& begin_write(std::string_view key);
   /// Whether a savepoint exists, and can revert a change at this offset of a string with a patch; see
   /// undo_log.hpp. Precondition: the key exists.
   bool can_patch(std::string_view key, std::size_t offset);
   /// Like `begin_write`, but the caller must call `prepare_patch` before each change. Precondition:
   /// `can_patch`.
-  item& begin_patch(std::string_view key);
+  value& begin_patch(std::string_view key);
   /// Declares that these bytes will be overwritten or appended.
-  void prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size);
+  void prepare_patch(std::string_view key, std::size_t offset, std::size_t size);
   /// Gives the item a new version, or removes a collection that has become empty.
-  void end_write(std::string_view key, item& data, key_change kind = key_change::written);
+  void end_write(std::string_view key, key_change kind = key_change::written);
   /// The functions above report their own changes. A handler calls this for an additional event.
   void notify(std::string_view key, key_change kind) const {
     if (!is_hidden())
@@ -128,7 +135,7 @@ class database {
 
   /// In hash order. Includes expired keys that have not been reclaimed yet.
   const item_table& items() const { return items_; }
-  bool is_expired(const item& data) const { return deadline(data) <= shared_->now; }
+  bool is_expired(const item_view& data) const { return deadline(data) <= shared_->now; }
   /// Removes up to `max_keys` expired keys. Returns the earliest remaining expiry time, which may already
   /// have passed.
   wall_time active_expire(std::size_t max_keys);
@@ -139,14 +146,17 @@ class database {
   /// `active_expire`, this changes replicated state: every node must make the same calls.
   void expire_fields(std::size_t max_fields);
 
-  /// Estimated memory usage of the live keys.
-  std::size_t used_bytes() const;
-  /// Also counts the expired keys that this node has not reclaimed yet.
-  std::size_t allocated_bytes() const { return bytes_; }
+  /// The share of the live keys in `used_memory`, by the formula of the cluster version.
+  std::size_t used_bytes() const { return shared_->used_bytes_of(live_memory()); }
+  key_memory live_memory() const;
+  /// Of all keys, also the expired ones that this node has not reclaimed yet.
+  const key_memory& memory() const { return memory_; }
+  /// Estimates their heap usage on this node. No reply to a write may depend on it.
+  std::size_t allocated_bytes() const { return memory_.bytes; }
   /// Precondition: the key exists.
   std::size_t used_bytes(std::string_view key) const;
   /// The same for an entry of `items()`.
-  static std::size_t used_bytes(const item_table::entry& entry);
+  std::size_t used_bytes(const item_table::entry& entry) const;
 
   /// Removes the keys and WATCH markers of a slot, without events. The time is linear in the number of the
   /// slot's keys or of the others, whichever is less work. Precondition: this is a shard.
@@ -155,8 +165,10 @@ class database {
   /// on the side that has fewer. Precondition: `source` has no key of another slot.
   void replace_slot(cluster::hash_slot slot, database& source);
 
-  /// Adds a key from a snapshot. Precondition: it sorts after all existing keys.
-  void append(hashed_key key, item data);
+  /// Adds a key from a snapshot. Nothing else may be called until `finish_loading`. Precondition: the key
+  /// sorts after all existing ones.
+  void load(item_table::entry key);
+  void finish_loading();
   /// Swaps the contents, but not the database indexes.
   void swap_contents(database& other) noexcept;
 
@@ -169,41 +181,41 @@ class database {
   /// A shard stages incoming keys in such a database. It has no events, and no part in the counters.
   bool is_hidden() const { return index_ != 0 && shared_->is_sharded; }
   void save_contents_for_undo();
-  void add_expiring_bytes(wall_time time, std::size_t bytes);
   /// Changes the `watch_version` of every key that exists here now.
   void touch_all();
   void drop_contents();
-  void remove_expired_hash(const hashed_key& key, const item& data);
+  void remove_expired_hash(const hashed_key& key, const item_view& data);
   /// Call before the item is replaced, copied for modification, or removed.
   void save_for_undo(const item_table::entry& slot);
-  /// Call when a change to the item is complete.
-  void renew_version(const hashed_key_view& key, item& data);
+  /// Call when a change to the item is complete. Gives it a new version, and tracks it.
+  void finish_write(const hashed_key_view& key, item_table::entry& slot, wall_time expires_at);
   /// Removes the entry, and returns its item.
-  shared_item extract(const hashed_key_view& key);
+  item_record extract(const hashed_key_view& key);
   /// Precondition: the key does not exist.
-  void insert(hashed_key key, shared_item stored);
+  void insert(item_table::entry key);
   std::size_t expired_count() const;
   bool has_key_with_hash(std::uint64_t hash) const;
   void remove(const hashed_key_view& key);
   /// Update the memory accounting and the expiry index. Untrack an item before modifying it, and track it
   /// afterwards.
-  void track(const hashed_key& key, const item& data);
-  void untrack(const hashed_key& key, const item& data);
+  void track(const item_table::entry& key);
+  void untrack(const item_table::entry& key);
   /// Updates them for keys that have left `items_`, if that is less work than `track_all`.
   bool try_untrack(const item_table::bucket& erased);
   void track_all();
   void assign(std::string_view key, value val, wall_time expires_at);
-  /// `fill` receives the old value, or an empty string, and overwrites it.
-  template <class Fill>
-  void replace(std::string_view key, wall_time expires_at, Fill fill);
+  /// Calls `create(record or null, version)` for a new record, unless `overwrite(record, version)` can reuse
+  /// the old one.
+  template <class Overwrite, class Create>
+  void replace(std::string_view key, Overwrite overwrite, Create create);
 
   db_context* shared_;
   std::size_t index_;
   item_table items_;
-  expire_index expires_; ///< the keys with a TTL, except those in `hash_expires_`
+  expiry_index expires_; ///< the keys with a TTL, except those in `hash_expires_`
   hash_expiry_index hash_expires_;
-  expiring_bytes expiring_;
-  std::size_t bytes_ = 0;
+  std::vector<expiry_index::entry> loaded_expiries_; ///< on their way into `expires_`
+  key_memory memory_;
   std::uint64_t touched_version_ = 0;
 };
 

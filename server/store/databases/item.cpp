@@ -13,9 +13,9 @@ namespace {
 
 /// Applies `callback` to a collection. Returns 0 for a string.
 template <class F>
-std::size_t visit_collection(const value& val, F callback) {
+std::size_t visit_collection(value_view val, F callback) {
   return val.visit([&callback](const auto& typed) -> std::size_t {
-    if constexpr (std::is_same_v<decltype(typed), const byte_string&>)
+    if constexpr (std::is_same_v<decltype(typed), const byte_view&>)
       return 0;
     else
       return callback(typed);
@@ -38,7 +38,7 @@ value& value::operator=(const value& other) = default;
 value& value::operator=(value&& other) noexcept = default;
 value::~value() = default;
 
-std::string_view type_name(const value& val) {
+std::string_view type_name(value_view val) {
   return val.visit([]<class T>(const T&) { return T::type_name; });
 }
 
@@ -48,23 +48,23 @@ std::optional<value> make_value(std::string_view type) {
   return make_by_type_name<list, hash, set, sorted_set, stream>(type);
 }
 
-std::size_t value_bytes(const value& val) {
-  if (const auto* const str = val.as<byte_string>())
-    return str->heap_bytes();
+std::size_t value_bytes(value_view val) {
+  if (const auto str = val.as<byte_string>())
+    return byte_string::heap_bytes_for(str->size());
   return visit_collection(
       val, []<class T>(const T& collection) { return value::box_bytes<T>() + collection.bytes(); });
 }
 
-bool is_empty(const value& val) {
+bool is_empty(value_view val) {
   return !val.as<byte_string>() && !val.as<stream>() && element_count(val) == 0;
 }
 
-std::size_t element_count(const value& val) {
+std::size_t element_count(value_view val) {
   return visit_collection(val, [](const auto& collection) { return collection.size(); });
 }
 
-std::size_t parts_to_free(const value& val) {
-  const auto* const str = val.as<byte_string>();
+std::size_t parts_to_free(value_view val) {
+  const auto str = val.as<byte_string>();
   return str ? str->page_count() : element_count(val);
 }
 

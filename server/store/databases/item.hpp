@@ -8,6 +8,7 @@
 #include "server/store/types/stream.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -75,72 +76,85 @@ class value {
       storage_;
 };
 
+/// What a lookup gives for a value of type T: something like a pointer, which may be null.
+template <class T>
+using found_value = std::conditional_t<std::is_same_v<T, byte_string>, std::optional<byte_view>, const T*>;
+
+/// Reads a `value`, or a short string that is stored with its key. Any write to the key ends it.
+class value_view {
+ public:
+  value_view(const value& owner) : owner_(&owner) {} // NOLINT(google-explicit-constructor): a view
+  explicit value_view(std::string_view text) : text_(text) {}
+
+  value copy() const { return owner_ ? *owner_ : value(byte_string(text_)); }
+  /// Returns null if the value has another type.
+  template <class T>
+  found_value<T> as() const {
+    const auto* const typed = owner_ ? owner_->as<T>() : nullptr;
+    if constexpr (std::is_same_v<T, byte_string>)
+      return !owner_ ? byte_view(text_) : typed ? byte_view(*typed) : std::optional<byte_view>();
+    else
+      return typed;
+  }
+  /// A string is passed as a `byte_view`.
+  template <class F>
+  auto visit(F callback) const {
+    if (!owner_)
+      return callback(byte_view(text_));
+    return owner_->visit([&callback]<class T>(const T& typed) {
+      return callback(
+          static_cast<std::conditional_t<std::is_same_v<T, byte_string>, byte_view, const T&>>(typed));
+    });
+  }
+
+ private:
+  const value* owner_ = nullptr;
+  std::string_view text_;
+};
+
 /// The name that TYPE returns.
-std::string_view type_name(const value& val);
+std::string_view type_name(value_view val);
 /// Returns an empty value of the named type, or nullopt for an unknown type.
 std::optional<value> make_value(std::string_view type);
 /// Estimated heap usage, excluding the `value` object itself.
-std::size_t value_bytes(const value& val);
+std::size_t value_bytes(value_view val);
 /// Whether the key must be deleted because its value is empty. Never true for strings and streams.
-bool is_empty(const value& val);
+bool is_empty(value_view val);
 /// The number of elements in a collection; 0 for a string.
-std::size_t element_count(const value& val);
+std::size_t element_count(value_view val);
 /// The number of elements, or of a long string's pages, that `free_step` has yet to free.
-std::size_t parts_to_free(const value& val);
+std::size_t parts_to_free(value_view val);
 /// Frees some of them; see tree::free_step.
 std::size_t free_step(value& val);
 /// The listpack of a packed hash, set or sorted set, and otherwise null. For the undo log.
 listpack* packed_elements(value& val);
 
-struct item {
-  [[no_unique_address]] store::value value; ///< its padding holds the next member
-  std::uint32_t ref_count = 1;              ///< see shared_item
-  wall_time expires_at = max_wall_time;     ///< in log time; `max_wall_time` if there is no TTL
-  std::uint64_t version = 0;                ///< unique within the keyspace
+/// What a key has. Valid until the key is next written.
+struct item_view {
+  const item_view* operator->() const { return this; } ///< for item_record::operator->
+
+  value_view value;
+  wall_time expires_at;  ///< in log time; `max_wall_time` if there is no TTL
+  std::uint64_t version; ///< unique within the keyspace
 };
 
-inline bool has_field_expiries(const item& data) {
+/// The same, on its way into a database.
+struct item {
+  operator item_view() const { return {value, expires_at, version}; } // NOLINT(google-explicit-constructor)
+
+  store::value value;
+  wall_time expires_at = max_wall_time;
+  std::uint64_t version = 0;
+};
+
+inline bool has_field_expiries(const item_view& data) {
   const auto* const fields = data.value.as<hash>();
   return fields && fields->has_expiries();
 }
 /// When the key disappears: at its own expiry time, or with the last field of its hash.
-inline wall_time deadline(const item& data) {
+inline wall_time deadline(const item_view& data) {
   return has_field_expiries(data) ? std::min(data.expires_at, data.value.as<hash>()->last_expiry())
                                   : data.expires_at;
 }
-
-/// The size of an item with libstdc++. A constant keeps the accounting equal with other standard libraries.
-inline constexpr std::size_t item_bytes = 48;
-
-/// A reference-counted, copy-on-write item, which can be shared with a snapshot in progress. Not thread-safe.
-class shared_item {
- public:
-  explicit shared_item(item stored) : item_(new item(std::move(stored))) {}
-  shared_item(const shared_item& other) noexcept : item_(other.item_) { ++item_->ref_count; }
-  shared_item(shared_item&& other) noexcept : item_(std::exchange(other.item_, nullptr)) {}
-  shared_item& operator=(shared_item other) noexcept {
-    std::swap(item_, other.item_);
-    return *this;
-  }
-  ~shared_item() {
-    if (item_ && --item_->ref_count == 0)
-      delete item_;
-  }
-
-  const item& operator*() const { return *item_; }
-  const item* operator->() const { return item_; }
-  bool is_shared() const { return item_->ref_count > 1; }
-  item& mutate() {
-    if (is_shared()) {
-      item copy = *item_;
-      copy.ref_count = 1;
-      *this = shared_item(std::move(copy));
-    }
-    return *item_;
-  }
-
- private:
-  item* item_;
-};
 
 } // namespace troupe::store

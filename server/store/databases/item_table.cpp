@@ -20,7 +20,7 @@ void item_table::prefetch(std::span<const hashed_key_view> keys) const {
   std::vector<const entry*> entries;
   entries.reserve(keys.size());
   for (std::size_t n = 0; n < keys.size(); ++n) {
-    // Comparing the bytes of a long key would wait for another miss.
+    // Comparing the bytes of a key would wait for another miss.
     const auto leaf = descents[n].entries();
     const auto hash = keys[n].hash;
     const auto found = std::ranges::find(leaf, hash, [](const entry& stored) { return stored.key.hash; });
@@ -31,13 +31,11 @@ void item_table::prefetch(std::span<const hashed_key_view> keys) const {
 }
 
 void item_table::prefetch_entries(std::span<const entry* const> entries) {
-  for (const auto* const stored : entries) {
-    stored->key.bytes.prefetch();
-    store::prefetch(&*stored->value, sizeof(item));
-  }
+  for (const auto* const stored : entries)
+    stored->value.prefetch();
   constexpr std::size_t max_prefetched_bytes = 512; // the hardware notices a longer sequential access
   for (const auto* const stored : entries)
-    if (const auto* const text = stored->value->value.as<byte_string>())
+    if (const auto text = stored->value->value.as<byte_string>())
       store::prefetch(text->first_page().data(), std::min(text->size(), max_prefetched_bytes));
 }
 
@@ -60,10 +58,10 @@ void item_table::grow_to(std::size_t size) {
     split();
 }
 
-void item_table::insert(hashed_key key, shared_item stored) {
+void item_table::insert(entry added) {
   grow_to(size_ + 1);
-  auto& target = buckets_.mutate(bucket_of(key.hash));
-  target.insert(std::move(key), std::move(stored));
+  auto& target = buckets_.mutate(bucket_of(added.key.hash));
+  target.insert(added.key, std::move(added.value));
   ++size_;
 }
 
@@ -79,11 +77,12 @@ void item_table::split() {
   buckets_ = std::move(new_buckets);
 }
 
-void item_table::erase(const hashed_key_view& key) {
+item_table::entry item_table::erase(const hashed_key_view& key) {
   expects(!empty());
-  buckets_.mutate(bucket_of(key.hash)).erase(key);
+  auto erased = buckets_.mutate(bucket_of(key.hash)).erase(key);
   if (--size_ == 0)
     *this = {};
+  return erased;
 }
 
 item_table::bucket item_table::copy_slot(cluster::hash_slot slot) const {

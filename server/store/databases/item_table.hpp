@@ -1,10 +1,21 @@
 #pragma once
 // The key index of a database.
 
-#include "server/store/databases/item.hpp"
+#include "server/store/databases/item_record.hpp"
 #include "server/store/databases/slot_order.hpp"
 
 namespace troupe::store {
+
+/// A partial key for a `tree` of records.
+struct key_hash {
+  using whole = hashed_key;
+
+  hashed_record with(const item_record& record) const { return {hash, record.where()}; }
+  hashed_key lower_bound() const { return {hash, {}}; }
+  bool operator==(const key_hash&) const = default;
+
+  std::uint64_t hash;
+};
 
 /// Items ordered by key hash. Each bucket is a tree that covers an equal range of hashes. Lookups in small
 /// buckets avoid the descent through one deep tree.
@@ -13,9 +24,8 @@ namespace troupe::store {
 /// its bucket; see tree.hpp. A table can be freed incrementally.
 class item_table {
  public:
-  using bucket = tree<hashed_key, shared_item>;
+  using bucket = tree<key_hash, item_record>;
   using entry = bucket::entry;
-  static constexpr std::size_t entry_bytes = bucket::entry_bytes;
 
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
@@ -39,9 +49,9 @@ class item_table {
   /// Call at each step of an iteration. Items are in hash order, and so scattered in memory.
   static void prefetch_group(bucket::iterator next, const bucket& entries);
   /// Precondition: the key does not exist.
-  void insert(hashed_key key, shared_item stored);
-  /// Precondition: the key exists.
-  void erase(const hashed_key_view& key);
+  void insert(entry added);
+  /// Returns the entry. Precondition: the key exists.
+  entry erase(const hashed_key_view& key);
 
   // ---- For a table in slot order. Each takes O(log n).
 

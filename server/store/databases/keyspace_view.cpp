@@ -67,7 +67,7 @@ void keyspace_view::release(part& passed) {
     return;
   const auto before = owner_->gauges.heap_bytes();
   while (!passed.items.empty())
-    passed.items.free_step([this](shared_item& stored) { owner_->lazy_free.add(std::move(stored)); });
+    passed.items.free_step([this](item_record& stored) { owner_->lazy_free.add(std::move(stored)); });
   add_retained(owner_->gauges.heap_bytes() - before);
 }
 

@@ -14,9 +14,9 @@ void lazy_free_queue::add(value val) {
     values_.push_back(std::move(val));
 }
 
-void lazy_free_queue::add(shared_item stored) {
-  if (!stored.is_shared())
-    add(std::move(stored.mutate().value));
+void lazy_free_queue::add(item_record stored) {
+  if (!stored.is_shared() && !stored.has_string())
+    add(stored.take_value());
 }
 
 void lazy_free_queue::drain(std::size_t elements) {
@@ -30,19 +30,15 @@ void lazy_free_queue::drain(std::size_t elements) {
       if (parts_to_free(values_.back()) == 0)
         values_.pop_back();
     } else if (!tables_.empty()) {
-      freed += cost_of(tables_.back().free_step([this](shared_item& stored) { add(std::move(stored)); }));
+      freed += cost_of(tables_.back().free_step([this](item_record& stored) { add(std::move(stored)); }));
       if (tables_.back().empty())
         tables_.pop_back();
     } else if (!buckets_.empty()) {
-      freed += cost_of(buckets_.back().free_step([this](shared_item& stored) { add(std::move(stored)); }));
+      freed += cost_of(buckets_.back().free_step([this](item_record& stored) { add(std::move(stored)); }));
       if (buckets_.back().empty())
         buckets_.pop_back();
-    } else if (!expiring_sums_.empty()) {
-      freed += cost_of(expiring_sums_.back().free_step([](std::size_t) {}));
-      if (expiring_sums_.back().empty())
-        expiring_sums_.pop_back();
     } else {
-      freed += cost_of(expire_indexes_.back().free_step([](unit) {}));
+      freed += cost_of(expire_indexes_.back().free_step());
       if (expire_indexes_.back().empty())
         expire_indexes_.pop_back();
     }
@@ -59,14 +55,9 @@ void lazy_free_queue::add(item_table::bucket items) {
     buckets_.push_back(std::move(items));
 }
 
-void lazy_free_queue::add(expire_index index) {
+void lazy_free_queue::add(expiry_index index) {
   if (!index.empty())
     expire_indexes_.push_back(std::move(index));
-}
-
-void lazy_free_queue::add(expiring_bytes sums) {
-  if (!sums.empty())
-    expiring_sums_.push_back(std::move(sums));
 }
 
 } // namespace troupe::store

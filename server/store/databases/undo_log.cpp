@@ -16,17 +16,17 @@ void undo_log::add_patch(patched_string change, std::uint64_t new_version) {
   records_.push_back(std::move(change));
 }
 
-void undo_log::shrink_record(std::size_t database, const hashed_key_view& key, item& changed,
+void undo_log::shrink_record(std::size_t database, const hashed_key_view& key, item_record& changed,
                              std::uint64_t new_version) {
-  const auto* const elements = packed_elements(changed.value);
-  if (!elements || !protects(changed))
+  const auto* const elements = changed.has_string() ? nullptr : packed_elements(changed.open());
+  if (!elements || !protects(*changed))
     return;
   auto& change = last_record_of(database, key);
   auto* const old =
-      change.old && !change.old->is_shared() ? packed_elements(change.old->mutate().value) : nullptr;
+      change.old && change.old->exclusive_value() ? packed_elements(*change.old->exclusive_value()) : nullptr;
   if (!old || (old->is_shared() && !old->shares_with(*elements)))
     return;
-  const auto spent = patch_bytes_of(changed.version) + record_bytes;
+  const auto spent = patch_bytes_of(changed->version) + record_bytes;
   if (spent >= old->heap_bytes())
     return;
   listpack_difference patch(*old, *elements);
@@ -41,7 +41,7 @@ void undo_log::shrink_record(std::size_t database, const hashed_key_view& key, i
 undo_log::replaced_item& undo_log::last_record_of(std::size_t database, const hashed_key_view& key) {
   const auto found = std::find_if(records_.rbegin(), records_.rend(), [&](const record& change) {
     const auto* const replaced = std::get_if<replaced_item>(&change);
-    return replaced && replaced->database == database && replaced->key.view() == key.bytes;
+    return replaced && replaced->database == database && replaced->key().bytes == key.bytes;
   });
   expects(found != records_.rend());
   return std::get<replaced_item>(*found);

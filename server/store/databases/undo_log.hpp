@@ -24,9 +24,11 @@ class undo_log {
  public:
   /// The key was created, overwritten, modified or deleted.
   struct replaced_item {
+    hashed_key_view key() const { return {stored_key.hash, old ? old->key() : stored_key.view()}; }
+
     std::size_t database;
-    hashed_key key;
-    std::optional<shared_item> old; ///< empty if the key did not exist
+    hashed_key stored_key;          ///< without its bytes if `old` has them
+    std::optional<item_record> old; ///< empty if the key did not exist
     /// If this is set, `old` is a packed collection whose listpack has been freed.
     std::optional<listpack_difference> patch{};
   };
@@ -44,10 +46,9 @@ class undo_log {
   struct flushed_database {
     struct contents {
       item_table items;
-      expire_index expires;
+      expiry_index expires;
       hash_expiry_index hash_expires;
-      expiring_bytes expiring;
-      std::size_t bytes;
+      key_memory memory;
     };
     std::size_t database;
     boxed<contents> old; ///< inline, it would double the size of every record
@@ -63,12 +64,12 @@ class undo_log {
   bool is_active() const { return base_version_.has_value(); }
   /// Whether a change to this item needs a record. It does not if the item has replaced another one since the
   /// innermost savepoint, because that record already reverts everything that happens to the key.
-  bool protects(const item& data) const {
+  bool protects(const item_view& data) const {
     return is_active() && (data.version <= *base_version_ || patch_bytes_.contains(data.version));
   }
   /// Whether a change to this item needs a record, and that may be a `patched_string`.
-  bool may_patch_string(const item& data) const {
-    const auto* const bytes = data.value.as<byte_string>();
+  bool may_patch_string(const item_view& data) const {
+    const auto bytes = data.value.as<byte_string>();
     return bytes && protects(data) && patch_bytes_of(data.version) + record_bytes <= bytes->size();
   }
 
@@ -78,7 +79,7 @@ class undo_log {
   void add_patch(patched_string change, std::uint64_t new_version);
   /// Call after a change, while the item still has its old version. If it is a packed collection, this turns
   /// the `replaced_item` of that change into a patch.
-  void shrink_record(std::size_t database, const hashed_key_view& key, item& changed,
+  void shrink_record(std::size_t database, const hashed_key_view& key, item_record& changed,
                      std::uint64_t new_version);
 
  private:

@@ -19,7 +19,7 @@ std::uint64_t begin_value(Collection& collection, snapshot_parser& in) {
 
 } // namespace
 
-bool value_serializer::write_part(const byte_string& str, std::string& out, std::size_t end) {
+bool value_serializer::write_part(const byte_view& str, std::string& out, std::size_t end) {
   if (offset_ == 0)
     write_number(out, str.size());
   const auto available = end - std::min(end, out.size());
@@ -56,7 +56,7 @@ bool value_serializer::write_part(const Collection& collection, std::string& out
 }
 
 bool value_serializer::write(std::string& out, std::size_t end) {
-  return value_->visit([&](const auto& typed) { return write_part(typed, out, end); });
+  return value_.visit([&](const auto& typed) { return write_part(typed, out, end); });
 }
 
 std::uint64_t read_collection_size(snapshot_parser& in) {

@@ -10,19 +10,19 @@ namespace troupe::store {
 /// Writes a value in parts. The value must outlive it, and must not change.
 class value_serializer {
  public:
-  explicit value_serializer(const value& source) : value_(&source) {}
+  explicit value_serializer(value_view source) : value_(source) {}
 
   /// Appends at least one member, and stops once `out` has `end` bytes. Returns whether the value is
   /// complete.
   bool write(std::string& out, std::size_t end);
 
  private:
-  bool write_part(const byte_string& str, std::string& out, std::size_t end);
+  bool write_part(const byte_view& str, std::string& out, std::size_t end);
   bool write_part(const stream& source, std::string& out, std::size_t end);
   template <class Collection>
   bool write_part(const Collection& collection, std::string& out, std::size_t end);
 
-  const value* value_;
+  value_view value_;
   std::size_t offset_ = 0;                ///< the next member
   stream::snapshot_cursor stream_cursor_; ///< the next record, if the value is a stream
 };

@@ -61,14 +61,15 @@ class command_context {
   /// A number below `bound`, the same on every node that applies this entry.
   std::uint64_t random(std::uint64_t bound) const;
 
-  /// Returns null if the key does not exist. Throws WRONGTYPE if it holds another type.
+  /// Returns null if the key does not exist. Throws WRONGTYPE if it holds another type. The result is valid
+  /// until the key is next written.
   template <class T>
-  const T* find(std::string_view key) const {
+  found_value<T> find(std::string_view key) const {
     meter_.poll();
-    const auto* const stored = db().find(key);
+    const auto stored = db().find(key);
     if (!stored)
-      return nullptr;
-    const auto* const found = stored->value.as<T>();
+      return {};
+    const auto found = stored->value.as<T>();
     if (!found)
       throw command_error::wrong_type();
     return found;
@@ -106,26 +107,31 @@ class command_context {
 template <class T>
 class write_guard {
  public:
-  write_guard(database& db, meter& usage, std::string_view key, const T* found)
+  write_guard(database& db, meter& usage, std::string_view key, found_value<T> found)
       : db_(db), meter_(usage), key_(key), value_(found) {}
   write_guard(const write_guard&) = delete;
   write_guard& operator=(const write_guard&) = delete;
   ~write_guard() {
-    if (item_)
-      db_.end_write(key_, *item_, change_);
+    if (opened_)
+      db_.end_write(key_, change_);
   }
 
-  bool exists() const { return value_; }
-  const T& operator*() const {
-    static const T empty;
+  bool exists() const { return static_cast<bool>(value_); }
+  const auto& operator*() const {
+    static const std::remove_cvref_t<decltype(*value_)> empty;
     return value_ ? *value_ : empty;
   }
-  const T* operator->() const { return &**this; }
+  const auto* operator->() const { return &**this; }
 
   /// Invalidates WATCH on the key, so call it only for an actual modification.
   T& mutate() {
     meter_.poll();
     return open(&database::begin_write);
+  }
+  /// Replaces a string, and keeps its TTL. Use no other function of the guard afterwards.
+  void assign(std::string_view bytes) {
+    meter_.poll();
+    db_.update_string(key_, bytes);
   }
   /// Reports the modification as something other than `written`.
   void report_as(key_change change) { change_ = change; }
@@ -135,11 +141,11 @@ class write_guard {
     meter_.poll();
     if (offset + size > (*this)->size())
       announce_growth((*this)->size(), offset + size);
-    if (!item_)
+    if (!opened_)
       is_patched_ = value_ && db_.can_patch(key_, offset);
     auto& bytes = open(is_patched_ ? &database::begin_patch : &database::begin_write);
     if (is_patched_)
-      db_.prepare_patch(key_, *item_, offset, size);
+      db_.prepare_patch(key_, offset, size);
     return bytes;
   }
 
@@ -150,21 +156,21 @@ class write_guard {
     if (bytes > byte_string::page_bytes)
       meter_.announce_stored(bytes);
   }
-  T& open(item& (database::*begin)(std::string_view)) {
-    if (!item_) {
+  T& open(value& (database::*begin)(std::string_view)) {
+    if (!opened_) {
       if (!value_)
         db_.create_for_write(key_, T());
-      item_ = &(db_.*begin)(key_);
-      value_ = item_->value.template as<T>();
+      opened_ = &(db_.*begin)(key_);
+      value_ = value_view(*opened_).template as<T>();
     }
-    return *item_->value.template as<T>();
+    return *opened_->template as<T>();
   }
 
   database& db_;
   meter& meter_;
   std::string_view key_;
-  const T* value_;
-  item* item_ = nullptr;
+  found_value<T> value_;
+  value* opened_ = nullptr;
   bool is_patched_ = false;
   key_change change_ = key_change::written;
 };

@@ -27,12 +27,13 @@ oom_policy command_oom_policy(const keyspace_state& state, arg_span args) {
 } // namespace
 
 std::size_t used_bytes(const keyspace_state& state) {
-  std::size_t sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes() +
-                    state.pops.used_bytes();
+  const std::size_t sum = state.scripts.used_bytes() + state.libraries.used_bytes() +
+                          state.users->used_bytes() + state.pops.used_bytes();
   const bool has_expired_keys = state.shared.earliest_expiry <= state.shared.now;
+  key_memory keys;
   for (const auto& database : state.databases)
-    sum += has_expired_keys ? database.used_bytes() : database.allocated_bytes();
-  return sum;
+    keys += has_expired_keys ? database.live_memory() : database.memory();
+  return sum + state.shared.used_bytes_of(keys);
 }
 
 bool exceeds_maxmemory(const keyspace_state& state) {

@@ -25,7 +25,7 @@ std::size_t rank_from(pop_end end, std::size_t n, std::size_t size) {
   return end == pop_end::front ? n : size - 1 - n;
 }
 
-value copy_elements(const value& source, pop_end end, std::size_t count, meter& usage) {
+value copy_elements(value_view source, pop_end end, std::size_t count, meter& usage) {
   if (const auto* const elements = source.as<list>()) {
     list copy;
     for (std::size_t n = 0; n < count; ++n, usage.poll())
@@ -65,7 +65,7 @@ enum class return_result : unsigned char { returned, expired, wrong_type };
 return_result return_elements(keyspace_data& state, const held_pop& pop) {
   auto& db = state.databases[pop.database];
   const auto type = type_name(pop.elements);
-  const auto* const stored = db.find(pop.key);
+  const auto stored = db.find(pop.key);
   if (pop.expires_at <= state.shared.now && (!stored || state.version >= cluster::held_expiry_version))
     return return_result::expired;
   if (stored && type_name(stored->value) != type)
@@ -73,9 +73,8 @@ return_result return_elements(keyspace_data& state, const held_pop& pop) {
   const std::array<std::string_view, 2> args{pushing_command(pop), pop.key};
   state.shared.current_args = args;
   if (stored) {
-    auto& data = db.begin_write(pop.key);
-    put_back(pop, data.value);
-    db.end_write(pop.key, data);
+    put_back(pop, db.begin_write(pop.key));
+    db.end_write(pop.key);
   } else {
     auto created = make_value(type).value();
     put_back(pop, created);
@@ -107,7 +106,7 @@ void hold_pop(command_context& ctx, std::string_view key, pop_end end, std::size
   if (!state.may_hold_pop || state.version < cluster::redelivery_version ||
       !redelivery::matches_any(state.settings->redelivered_keys(), key))
     return;
-  const auto* const stored = ctx.db().find(key);
+  const auto stored = ctx.db().find(key);
   count = stored ? std::min(count, element_count(stored->value)) : 0;
   if (count == 0)
     return;
@@ -125,7 +124,7 @@ void set_held_expiry(command_context& ctx, std::string_view key, wall_time expir
   auto& pops = ctx.state().pops;
   if (pops.empty() || ctx.state().version < cluster::held_expiry_version)
     return;
-  const auto type = type_name(existing(ctx.db().find(key)).value);
+  const auto type = type_name(ctx.db().find(key).value().value);
   const auto poll = [&] { ctx.meter().poll(); };
   pops.set_expiry({ctx.db_index(), key, type}, expires_at, ctx.now(), poll,
                   ctx.state().version >= cluster::pop_cohort_version);

@@ -40,9 +40,9 @@ constexpr std::uint64_t copied_bytes_per_argument = 4 << 10;
 
 /// The bytes that a command can copy if its key is a string whose pages are shared.
 std::uint64_t max_page_copies(const database& db, arg_span args) {
-  const auto* const stored = args.size() > 1 ? db.find(args[1]) : nullptr;
-  const auto* const text = stored != nullptr ? stored->value.as<byte_string>() : nullptr;
-  return std::min<std::uint64_t>(args.size() * copied_bytes_per_argument, text != nullptr ? text->size() : 0);
+  const auto stored = args.size() > 1 ? db.find(args[1]) : std::nullopt;
+  const auto text = stored ? stored->value.as<byte_string>() : std::nullopt;
+  return std::min<std::uint64_t>(args.size() * copied_bytes_per_argument, text ? text->size() : 0);
 }
 
 void drop_views_now(db_context& shared) {

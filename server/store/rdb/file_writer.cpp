@@ -53,7 +53,7 @@ void file_writer::check_item() {
     throw format_error(
         fmt::format("key {} in database {} has TTLs on hash fields, which RDB 10 cannot express; "
                     "use CONFIG SET rdb-dialect redis (7.4 or later) or valkey (9 or later)",
-                    quote_key(entry->key.view()), keys_->database_index()));
+                    quote_key(entry->value.key()), keys_->database_index()));
   }
 }
 
@@ -82,7 +82,7 @@ void file_writer::begin_item(std::string& out) {
     phase_ = phase::end;
     return put_code(out, opcode::end);
   }
-  const item& stored = *entry->value;
+  const auto stored = *entry->value;
   if (deadline(stored) <= options_.now)
     return;
   if (const auto index = keys_->database_index(); std::exchange(selected_, index) != index) {
@@ -97,7 +97,7 @@ void file_writer::begin_item(std::string& out) {
     put_little_endian(out, static_cast<std::uint64_t>(options_.offset.to_unix(stored.expires_at)), 8);
   }
   put_code(out, type_of(stored.value, options_));
-  put_string(out, entry->key.view());
+  put_string(out, entry->value.key());
   value_ = make_writer(stored.value, options_);
 }
 

@@ -35,7 +35,7 @@ unsigned lowest_version(type_code type) {
 
 } // namespace
 
-std::string encode_payload(const value& val, dialect target, unix_offset offset, wall_time now) {
+std::string encode_payload(value_view val, dialect target, unix_offset offset, wall_time now) {
   if (target == dialect::portable && has_field_ttls(val, now))
     target = dialect::valkey;
   const write_options options{target, offset, now};

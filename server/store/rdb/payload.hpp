@@ -17,7 +17,7 @@ namespace troupe::store::rdb {
 /// hash with field TTLs. The payload has the lowest version that can express the value.
 /// @param offset  converts the times inside the value to Unix time
 /// @param now  hash fields that have expired by then are left out
-std::string encode_payload(const value& val, dialect target = dialect::portable, unix_offset offset = {},
+std::string encode_payload(value_view val, dialect target = dialect::portable, unix_offset offset = {},
                            wall_time now = {INT64_MIN});
 std::string encode_libraries(std::span<const std::string_view> codes);
 

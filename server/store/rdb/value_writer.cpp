@@ -11,7 +11,7 @@ namespace {
 
 class string_writer final : public value_writer {
  public:
-  explicit string_writer(const byte_string& text) : text_(text) {}
+  explicit string_writer(byte_view text) : text_(text) {}
 
   bool write_next(std::string& out) override {
     if (text_.page_count() == 0) {
@@ -27,7 +27,7 @@ class string_writer final : public value_writer {
   }
 
  private:
-  const byte_string& text_;
+  byte_view text_;
   std::size_t written_ = 0;
 };
 
@@ -107,12 +107,12 @@ void put_string(std::string& out, std::string_view text) {
   out += text;
 }
 
-bool has_field_ttls(const value& val, wall_time now) {
+bool has_field_ttls(value_view val, wall_time now) {
   const auto* const fields = val.as<hash>();
   return fields && fields->next_expiry(now) != max_wall_time;
 }
 
-type_code type_of(const value& val, const write_options& options) {
+type_code type_of(value_view val, const write_options& options) {
   if (has_field_ttls(val, options.now))
     return options.target == dialect::redis ? type_code::hash_ttl : type_code::valkey_hash_ttl;
   if (val.as<stream>())
@@ -124,7 +124,7 @@ type_code type_of(const value& val, const write_options& options) {
                                 : type_code::string;
 }
 
-std::unique_ptr<value_writer> make_writer(const value& val, const write_options& options) {
+std::unique_ptr<value_writer> make_writer(value_view val, const write_options& options) {
   const auto type = type_of(val, options);
   if (const auto* const elements = val.as<list>())
     return std::make_unique<collection_writer<list>>(*elements, type, options);

@@ -25,9 +25,9 @@ void put_code(std::string& out, Code code) {
 }
 
 /// Whether the value is a hash with a field that will expire after `now`.
-bool has_field_ttls(const value& val, wall_time now);
+bool has_field_ttls(value_view val, wall_time now);
 /// Precondition: the dialect is not `portable` if `has_field_ttls`.
-type_code type_of(const value& val, const write_options& options);
+type_code type_of(value_view val, const write_options& options);
 
 /// Writes a value piece by piece. The value must not change meanwhile.
 class value_writer {
@@ -38,7 +38,7 @@ class value_writer {
 };
 
 /// The output follows the type code and the key. Precondition: as for `type_of`.
-std::unique_ptr<value_writer> make_writer(const value& val, const write_options& options);
+std::unique_ptr<value_writer> make_writer(value_view val, const write_options& options);
 std::unique_ptr<value_writer> make_stream_writer(const stream& source, type_code type, unix_offset offset);
 
 /// Appends the active time of each consumer, which version 10 lacks, unless all equal the seen time, as a

@@ -114,7 +114,7 @@ void reply_with_slot(keyspace_state& state, const cluster::read_slot& op, reply&
   for (auto next = entries.begin(); next != entries.end() && found.size() < *op.max_keys; ++next) {
     state.meter.poll();
     if (is_live(*next))
-      found.push_back(next->key.view());
+      found.push_back(next->value.key());
   }
   const auto begin = out.begin_command();
   out.array(found.size());

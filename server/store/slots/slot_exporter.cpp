@@ -34,7 +34,7 @@ struct round_view {
 class member_writer {
  public:
   /// @param time  that of the view
-  member_writer(const value& source, wall_time time) : source_(source), time_(time), serializer_(source) {}
+  member_writer(value_view source, wall_time time) : source_(source), time_(time), serializer_(source) {}
 
   /// Appends one member, or the bytes of a string until `out` has `end`. Returns whether the value is
   /// complete.
@@ -56,7 +56,7 @@ class member_writer {
     return next_field_ == fields.size();
   }
 
-  const value& source_;
+  value_view source_;
   wall_time time_;
   value_serializer serializer_;
   std::size_t next_field_ = 0;
@@ -130,9 +130,9 @@ void slot_exporter::rounds::compare_next_key() {
   const auto* old_entry = previous ? previous->peek() : nullptr;
   const auto* new_entry = current->peek();
   // A write copies an item that a view shares, so this finds the unchanged keys without loading them.
-  const bool is_same = old_entry && new_entry && &*old_entry->value == &*new_entry->value;
+  const bool is_same = old_entry && new_entry && old_entry->value.where() == new_entry->value.where();
   if (!is_same && old_entry && new_entry) {
-    if (const auto order = old_entry->key <=> new_entry->key; order < 0)
+    if (const auto order = old_entry->sort_key() <=> new_entry->sort_key(); order < 0)
       new_entry = nullptr;
     else if (order > 0)
       old_entry = nullptr;
@@ -149,14 +149,14 @@ void slot_exporter::rounds::compare_next_key() {
       begin_record(*new_entry);
   } else if (old_entry && previous->is_live(old_entry)) {
     write_text(record, removed_key_type);
-    write_text(record, old_entry->key.view());
+    write_text(record, old_entry->value.key());
   }
 }
 
 void slot_exporter::rounds::begin_record(const item_table::entry& entry) {
   const auto& stored = *entry.value;
   write_text(record, type_name(stored.value));
-  write_text(record, entry.key.view());
+  write_text(record, entry.value.key());
   write_expiry(record, stored.expires_at);
   unwritten.emplace(stored.value, current->time);
   largest_value_bytes = std::max(largest_value_bytes, value_bytes(stored.value));
@@ -240,7 +240,7 @@ slot_usage measure_slot(const keyspace_data& state, cluster::hash_slot slot) {
     if (db.is_expired(*next->value))
       continue;
     ++usage.keys;
-    usage.bytes += database::used_bytes(*next);
+    usage.bytes += db.used_bytes(*next);
   }
   return usage;
 }

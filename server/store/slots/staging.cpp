@@ -74,10 +74,9 @@ class chunk_stager {
       reject_chunk("a key is larger than 2 GiB");
     if (!open_.find(kept_pieces_key))
       open_.create_for_write(kept_pieces_key, list());
-    auto& stored = open_.begin_write(kept_pieces_key);
-    auto& kept = existing(stored.value.as<list>());
+    auto& kept = existing(open_.begin_write(kept_pieces_key).as<list>());
     kept.insert(kept.size(), piece);
-    open_.end_write(kept_pieces_key, stored);
+    open_.end_write(kept_pieces_key);
   }
 
   /// Frees each piece once it is decoded, so that a node survives the entries that 0.3.0 has committed.
@@ -132,7 +131,7 @@ std::size_t kept_piece_bytes(const keyspace_data& state) {
 }
 
 bool may_be_staged(const cluster::shard_state& shard, std::size_t database, std::string_view key,
-                   const item& data) {
+                   const item_view& data) {
   if (!shard.incoming)
     return false;
   if (database == staging_database)

@@ -21,6 +21,6 @@ std::size_t kept_piece_bytes(const keyspace_data& state);
 
 /// Whether a shard can have this key in this database, which is not 0. For snapshots.
 bool may_be_staged(const cluster::shard_state& shard, std::size_t database, std::string_view key,
-                   const item& data);
+                   const item_view& data);
 
 } // namespace troupe::store

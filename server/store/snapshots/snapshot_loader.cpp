@@ -52,6 +52,7 @@ void snapshot_loader::read_record() {
   const auto type = in_.text();
   if (type == "end") {
     has_end_ = true;
+    state_.databases[database_].finish_loading();
     return;
   }
   if (!state_.settings->values().empty()) // the settings come last
@@ -112,14 +113,15 @@ void snapshot_loader::begin_item(std::string_view type) {
     in_.fail("key out of order");
   if (state_.shard && database != 0 &&
       !may_be_staged(*state_.shard, database, key.bytes,
-                     {.value = make_value(type).value(), .expires_at = item_.expires_at}))
+                     item{.value = make_value(type).value(), .expires_at = item_.expires_at}))
     in_.fail("staged key without its move");
   if (in_.stopped())
     return;
 
   key_hash_ = key.hash;
   key_.borrow(key.bytes);
-  database_ = database;
+  if (database != database_)
+    state_.databases[std::exchange(database_, database)].finish_loading();
   begin_members(members);
 }
 
@@ -253,13 +255,35 @@ void snapshot_loader::read_settings() {
     state_.use_settings(std::move(settings));
 }
 
+/// Most strings arrive in one part, which is copied straight into the record.
+void snapshot_loader::read_string(byte_string& gathered) {
+  const auto part = in_.text_part(members_left_);
+  members_left_ -= part.size();
+  if (members_left_ == 0 && gathered.size() == 0)
+    return load(item_record(key_.view(), part, item_.expires_at, item_.version));
+  gathered.write_at(gathered.size(), part);
+  if (members_left_ == 0)
+    finish_item();
+}
+
 void snapshot_loader::read_members() {
   if (mode_ == mode::verify)
     members_left_ = verifier_.read_members(in_, members_left_);
+  else if (auto* const string = item_.value.as<byte_string>())
+    return static_cast<void>(in_.try_parse([&] { read_string(*string); }));
+  else if (auto* const scores = item_.value.as<sorted_set>())
+    in_.try_parse([&] {
+      scores->load(in_, loaded_members_, members_left_ == 1);
+      members_left_ -= in_.stopped() ? 0 : 1;
+    });
   else
     in_.try_parse([this] { members_left_ -= read_value_members(item_.value, in_, members_left_); });
   if (members_left_ == 0)
     finish_item();
+}
+
+void snapshot_loader::load(item_record record) {
+  state_.databases[database_].load({{key_hash_.value()}, std::move(record)});
 }
 
 void snapshot_loader::finish_item() {
@@ -267,8 +291,7 @@ void snapshot_loader::finish_item() {
     return;
   auto pop = std::exchange(pop_, std::nullopt);
   if (!pop)
-    return state_.databases[database_].append(hashed_key(hashed_key_view(key_hash_.value(), key_.view())),
-                                              std::move(item_));
+    return load(item_record(key_.view(), std::move(item_)));
   pop->elements = std::move(item_.value);
   state_.pops.add(pop_id_, std::move(*pop));
 }

@@ -47,6 +47,8 @@ class snapshot_loader final : public raft::snapshot_reader {
   bool is_after_previous_key(std::size_t database, const hashed_key_view& key) const;
   void begin_members(std::uint64_t count);
   void read_members();
+  void read_string(byte_string& gathered);
+  void load(item_record record);
   void finish_item();
 
   mode mode_;
@@ -62,8 +64,9 @@ class snapshot_loader final : public raft::snapshot_reader {
   cluster::pop_id pop_id_ = 0;  ///< of the current or most recent held pop
   std::optional<held_pop> pop_; ///< set while `item_` gathers its elements
   item item_;
-  value_verifier verifier_;        ///< takes the place of `item_.value`
-  std::uint64_t members_left_ = 0; ///< of a string: its bytes
+  sorted_set::member_run loaded_members_; ///< of `item_`
+  value_verifier verifier_;               ///< takes the place of `item_.value`
+  std::uint64_t members_left_ = 0;        ///< of a string: its bytes
 };
 
 } // namespace troupe::store

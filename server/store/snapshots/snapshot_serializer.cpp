@@ -155,7 +155,7 @@ void snapshot_serializer::begin_item(const item_table::entry& entry, std::string
   write_number(out, keys_->database_index());
   write_number(out, stored.version);
   write_expiry(out, stored.expires_at);
-  write_text(out, entry.key.view());
+  write_text(out, entry.value.key());
   value_.emplace(stored.value);
 }
 

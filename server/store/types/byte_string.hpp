@@ -47,7 +47,10 @@ class byte_string {
 
   std::size_t size() const { return is_inline() ? rep_.size : heap().size; }
   /// The share of `used_memory`, which is that of a single allocation. It is part of the log's semantics.
-  std::size_t heap_bytes() const { return size() <= max_inline_size ? 0 : allocation_size(size()); }
+  std::size_t heap_bytes() const { return heap_bytes_for(size()); }
+  static constexpr std::size_t heap_bytes_for(std::size_t size) {
+    return size <= max_inline_size ? 0 : allocation_size(size);
+  }
 
   /// The bytes from `offset` to the end of their page. Empty if the string is not longer than `offset`.
   std::string_view piece_at(std::size_t offset) const {
@@ -156,6 +159,45 @@ class byte_string {
   void resize_pages(std::size_t new_size);
 
   mutable representation rep_; ///< the first copy adds the reference count
+};
+
+/// Reads a `byte_string`, or a short string that is stored with its key. Any write to the key ends it.
+class byte_view {
+ public:
+  static constexpr std::string_view type_name = byte_string::type_name;
+
+  byte_view() = default;
+  byte_view(const byte_string& owner) : owner_(&owner) {} // NOLINT(google-explicit-constructor): a view
+  explicit byte_view(std::string_view bytes) : bytes_(bytes) {}
+
+  /// Shares what a copy of the string would.
+  byte_string copy() const { return owner_ ? *owner_ : byte_string(bytes_); }
+
+  // As in `byte_string`.
+  std::size_t size() const { return owner_ ? owner_->size() : bytes_.size(); }
+  std::size_t page_count() const { return owner_ ? owner_->page_count() : 0; }
+  std::string_view piece_at(std::size_t offset) const {
+    return owner_ ? owner_->piece_at(offset) : bytes_.substr(std::min(offset, bytes_.size()));
+  }
+  std::string_view first_page() const { return piece_at(0); }
+  template <class F>
+  void for_each_piece(std::size_t offset, std::size_t count, F callback) const {
+    if (owner_)
+      owner_->for_each_piece(offset, count, callback);
+    else if (count > 0 && offset < bytes_.size())
+      callback(bytes_.substr(offset, count));
+  }
+  std::string substr(std::size_t offset, std::size_t count = std::string::npos) const {
+    return owner_ ? owner_->substr(offset, count) : std::string(piece_at(offset).substr(0, count));
+  }
+  bool operator==(std::string_view bytes) const { return owner_ ? *owner_ == bytes : bytes_ == bytes; }
+
+  /// Null for a string that is stored with its key.
+  const byte_string* owner() const { return owner_; }
+
+ private:
+  const byte_string* owner_ = nullptr;
+  std::string_view bytes_;
 };
 
 } // namespace troupe::store

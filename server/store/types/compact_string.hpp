@@ -60,8 +60,9 @@ class compact_string {
       store::prefetch(heap_block());
   }
   /// Estimated heap usage; 0 for an inline string.
-  std::size_t heap_bytes() const {
-    return rep_.size != heap_tag ? 0 : allocation_size(sizeof(block) + heap_block()->size);
+  std::size_t heap_bytes() const { return heap_bytes_for(size()); }
+  static constexpr std::size_t heap_bytes_for(std::size_t size) {
+    return size <= max_inline_size ? 0 : allocation_size(sizeof(block) + size);
   }
 
   friend bool operator==(const compact_string& a, const compact_string& b) {

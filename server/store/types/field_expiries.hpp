@@ -7,7 +7,7 @@
 
 namespace troupe::store {
 
-/// An entry of an index by expiry time: a key of a database, or a field of a hash.
+/// An entry of an index by expiry time: a field of a hash, or a separator between keys.
 struct expire_entry {
   wall_time time;
   hashed_key key;

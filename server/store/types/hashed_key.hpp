@@ -32,6 +32,7 @@ struct hashed_key_view {
 struct hashed_key {
   hashed_key() = default;
   explicit hashed_key(const hashed_key_view& key) : hash(key.hash), bytes(key.bytes) {}
+  hashed_key(std::uint64_t hash_value, compact_string text) : hash(hash_value), bytes(std::move(text)) {}
 
   std::uint64_t hash = 0;
   compact_string bytes;

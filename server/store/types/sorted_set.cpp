@@ -159,6 +159,29 @@ void sorted_set::read(snapshot_parser& in) {
     in.fail(member_does_not_fit);
 }
 
+/// The members come in the order of their ranks, so their hashes are scattered over `scores`.
+void sorted_set::load(snapshot_parser& in, member_run& run, bool is_last) {
+  if (run.empty() && size() < sorted_run_length(0)) // so few fit into the CPU's cache
+    return read(in);
+  const auto score = read_score(in) + 0.0; // as in `put`
+  const auto member = in.text();
+  if (in.stopped())
+    return;
+  if ((run.empty() ? at(size() - 1) : entry_of(run.back())) >= scored_member{score, member})
+    return in.fail(member_out_of_order);
+  run.push_back({hashed_key(hashed_key_view(member)), score});
+  trees_->ranks.push_back({{score, run.back().key.bytes}, {}});
+  if (!is_last && run.size() < sorted_run_length(size()) && member.size() <= max_key_bytes_in_run)
+    return;
+  std::ranges::sort(run, [](const auto& a, const auto& b) { return a.key < b.key; });
+  for (auto& [key, value] : run) {
+    if (trees_->scores.entries().find(key))
+      return in.fail(member_does_not_fit);
+    trees_->scores.insert(std::move(key), value);
+  }
+  run.clear();
+}
+
 std::size_t sorted_set::rank(std::string_view member) const {
   const auto found = score(member);
   expects(found.has_value());

@@ -7,6 +7,7 @@
 #include "server/store/types/member_map.hpp"
 
 #include <functional>
+#include <vector>
 
 namespace troupe::store {
 
@@ -83,6 +84,10 @@ class sorted_set {
   void write(std::size_t index, std::string& out) const;
   void read_header(snapshot_parser& in);
   void read(snapshot_parser& in);
+  /// Members that have a rank, but cannot be looked up yet.
+  using member_run = std::vector<score_map::member_tree::entry>;
+  /// Like `read`, but faster for a large set, which is not valid until its last member is loaded.
+  void load(snapshot_parser& in, member_run& run, bool is_last);
 
  private:
   struct rank_key {

@@ -22,6 +22,22 @@ struct unit_weight {
   std::size_t operator()(const auto&) const { return 1; }
 };
 
+/// The key of a tree's inner nodes; see `tree` for partial keys.
+template <class Key>
+struct whole_key : std::type_identity<Key> {};
+template <class Key>
+requires requires { typename Key::whole; }
+struct whole_key<Key> : std::type_identity<typename Key::whole> {};
+
+struct no_sum {};
+
+/// What a tree sums over its values.
+template <class Value>
+struct summand : std::type_identity<no_sum> {};
+template <class Value>
+requires requires { typename Value::summand_type; }
+struct summand<Value> : std::type_identity<typename Value::summand_type> {};
+
 /// An order-statistic B+-tree, sorted by key. With `unit` as the key type it is a sequence, indexed by rank.
 ///
 /// Copying is O(1), because copies share their nodes. A write copies only the path from the root, so a
@@ -29,9 +45,18 @@ struct unit_weight {
 ///
 /// In a weighted tree, each value occupies `Weight{}(value)` ranks, at least one. Sizes and ranks then
 /// count weights. It has no iterators, and is inserted into or split only between entries.
+///
+/// A key with a type `whole` is partial: `key.with(value)` sorts the entry, and converts to a `whole`, which
+/// inner nodes own. `key.lower_bound()` is the least `whole` with that part.
+///
+/// If values have a `summand_type`, each node keeps the sum of their `summand()`, which must not change.
 template <class Key, class Value, class Weight = unit_weight>
 class tree {
   static constexpr bool is_weighted = !std::is_same_v<Weight, unit_weight>;
+  using separator_type = typename whole_key<Key>::type;
+  using sum_type = typename summand<Value>::type;
+  static constexpr bool has_partial_keys = !std::is_same_v<separator_type, Key>;
+  static constexpr bool has_sums = !std::is_same_v<sum_type, no_sum>;
   struct subtree;
   template <class K>
   struct by_key;
@@ -40,6 +65,13 @@ class tree {
   struct entry {
     [[no_unique_address]] Key key;
     [[no_unique_address]] Value value;
+
+    decltype(auto) sort_key() const {
+      if constexpr (has_partial_keys)
+        return key.with(value);
+      else
+        return (key);
+    }
   };
 
   std::size_t size() const { return root_.count; }
@@ -77,11 +109,28 @@ class tree {
     }
     return before + count(std::span(node->entries.begin(), locator.index_in(node->entries)));
   }
+  /// The sum over the entries less than `key`.
+  template <class K>
+  sum_type sum_before(const K& key) const requires has_sums {
+    const by_key<K> locator{key};
+    const subtree* node = &root_;
+    sum_type before{};
+    while (!node->children.empty()) {
+      const auto index = locator.index_in(node->children);
+      for (std::size_t i = 0; i < index; ++i)
+        before += node->children[i].node.sum;
+      node = &node->children[index].node;
+    }
+    for (const auto& stored : std::span(node->entries.begin(), locator.index_in(node->entries)))
+      before += stored.value.summand();
+    return before;
+  }
   /// Precondition: the key does not exist.
   void insert(Key key, Value value = {}) {
-    const auto search_key = key;
-    by_key<Key> locator{search_key};
-    insert_into(locator, {std::move(key), std::move(value)});
+    entry added{std::move(key), std::move(value)};
+    const auto search_key = added.sort_key();
+    by_key<std::remove_const_t<decltype(search_key)>> locator{search_key};
+    insert_into(locator, std::move(added));
   }
   /// Returns the entry for modifying its value, or null if not found.
   template <class K>
@@ -142,6 +191,11 @@ class tree {
     by_rank locator{rank};
     insert_into(locator, std::move(new_entry));
   }
+  /// Like `insert_at(size(), ...)`, without a search.
+  void push_back(entry new_entry) {
+    at_end locator;
+    insert_into(locator, std::move(new_entry));
+  }
   /// Returns the entry for modifying its value. Precondition: rank < size().
   entry& mutable_at(std::size_t rank) requires(!is_weighted) {
     expects(rank < size());
@@ -173,7 +227,7 @@ class tree {
   }
 
   /// The reverse of `split_front`, in O(log n). Precondition: all keys of `tail` are greater than these.
-  void append(tree tail) {
+  void append(tree tail) requires(!has_sums) {
     if (empty())
       std::swap(root_, tail.root_);
     if (tail.empty())
@@ -181,7 +235,7 @@ class tree {
     const auto own_height = root_.height();
     const auto tail_height = tail.root_.height();
     if (own_height == tail_height) {
-      auto separator = tail.root_.front().key;
+      separator_type separator(tail.root_.front().sort_key());
       add_root({std::move(separator), std::move(tail.root_)});
       merge(root_.children, 0);
       return collapse_root();
@@ -335,7 +389,18 @@ class tree {
     std::size_t count = 0;
     cow_array<entry> entries;
     cow_array<child> children;
+    [[no_unique_address]] sum_type sum{};
 
+    /// Call after entries or children have moved between nodes.
+    void update_sum() {
+      if constexpr (has_sums) {
+        sum = {};
+        for (const auto& stored : entries)
+          sum += stored.value.summand();
+        for (const auto& branch : children)
+          sum += branch.node.sum;
+      }
+    }
     const entry& front() const { return children.empty() ? entries[0] : children[0].node.front(); }
     std::size_t height() const { return children.empty() ? 0 : 1 + children[0].node.height(); }
     template <class F>
@@ -351,7 +416,7 @@ class tree {
   struct child {
     /// A lower bound for this subtree, greater than all keys in its left siblings. Unused in a node's first
     /// child.
-    [[no_unique_address]] Key separator;
+    [[no_unique_address]] separator_type separator;
     subtree node;
   };
 
@@ -367,19 +432,20 @@ class tree {
       return static_cast<std::size_t>(found - children.begin()) - 1;
     }
     std::size_t index_in(const cow_array<entry>& entries) const {
-      const auto* const found = std::partition_point(
-          entries.begin(), entries.end(), [this](const entry& candidate) { return candidate.key < key; });
+      const auto* const found =
+          std::partition_point(entries.begin(), entries.end(),
+                               [this](const entry& candidate) { return candidate.sort_key() < key; });
       return static_cast<std::size_t>(found - entries.begin());
     }
     bool selects(const cow_array<entry>& entries, std::size_t index) const {
-      return index < entries.size() && (entries[index].key <=> key) == 0;
+      return index < entries.size() && (entries[index].sort_key() <=> key) == 0;
     }
     /// Binary search in a leaf. Returns null if not found.
     const entry* find(const cow_array<entry>& entries) const {
       const auto* low = entries.begin();
       for (auto remaining = entries.size(); remaining > 0;) {
         const auto half = remaining / 2;
-        const auto order = low[half].key <=> key;
+        const auto order = low[half].sort_key() <=> key;
         if (order == 0)
           return low + half;
         if (order < 0)
@@ -406,6 +472,12 @@ class tree {
         rank -= weight(entries[index]);
       return index;
     }
+  };
+
+  struct at_end {
+    static std::size_t index_in(const cow_array<child>& children) { return children.size() - 1; }
+    static std::size_t index_in(const cow_array<entry>& entries) { return entries.size(); }
+    static bool selects(const cow_array<entry>&, std::size_t) { return false; }
   };
 
   static std::size_t weight(const entry& stored) { return Weight{}(stored.value); }
@@ -442,8 +514,9 @@ class tree {
   void add_root(child sibling) {
     subtree new_root;
     new_root.count = root_.count + sibling.node.count;
-    new_root.children.insert(0, {Key{}, std::move(root_)});
+    new_root.children.insert(0, {separator_type{}, std::move(root_)});
     new_root.children.insert(1, std::move(sibling));
+    new_root.update_sum();
     root_ = std::move(new_root);
   }
   /// Makes `added` the first or last descendant that is `levels` below the node. Returns the new right
@@ -457,8 +530,8 @@ class tree {
       return sibling ? insert_into(node, node.children, index + 1, std::move(*sibling)) : std::nullopt;
     }
     if (is_first)
-      edge.separator = edge.node.front().key;
-    auto separator = added.front().key;
+      edge.separator = separator_type(edge.node.front().sort_key());
+    separator_type separator(added.front().sort_key());
     return insert_into(node, node.children, is_first ? 0 : index + 1,
                        child{std::move(separator), std::move(added)});
   }
@@ -466,6 +539,8 @@ class tree {
   template <class Locator>
   static std::optional<child> insert_into(subtree& node, Locator& locator, entry new_entry) {
     node.count += weight(new_entry);
+    if constexpr (has_sums)
+      node.sum += new_entry.value.summand();
     if (node.children.empty()) {
       const auto index = locator.index_in(node.entries);
       if constexpr (!std::is_same_v<Locator, by_rank>)
@@ -493,15 +568,24 @@ class tree {
     node.count = count(slots);
     subtree right;
     right.count = count(tail);
-    auto separator = first_key(tail);
+    auto separator = separator_between(slots, tail);
     auto& right_slots = slots_of(right, tail);
     right_slots = std::move(tail);
+    node.update_sum();
+    right.update_sum();
     return child{std::move(separator), std::move(right)};
   }
   static cow_array<entry>& slots_of(subtree& node, const cow_array<entry>&) { return node.entries; }
   static cow_array<child>& slots_of(subtree& node, const cow_array<child>&) { return node.children; }
-  static const Key& first_key(const cow_array<entry>& entries) { return entries[0].key; }
-  static const Key& first_key(const cow_array<child>& children) { return children[0].separator; }
+  static separator_type separator_between(const cow_array<entry>& left, const cow_array<entry>& right) {
+    if constexpr (has_partial_keys)
+      if (left[left.size() - 1].key != right[0].key)
+        return right[0].key.lower_bound();
+    return separator_type(right[0].sort_key());
+  }
+  static const separator_type& separator_between(const cow_array<child>&, const cow_array<child>& right) {
+    return right[0].separator;
+  }
   static std::size_t count(std::span<const entry> entries) {
     std::size_t sum = 0;
     for (const auto& stored : entries)
@@ -537,12 +621,16 @@ class tree {
       node.count -= weight(node.entries[index]);
       auto removed = std::move(node.entries.mutate(index));
       node.entries.erase(index);
+      if constexpr (has_sums)
+        node.sum -= removed.value.summand();
       return removed;
     }
     const auto index = locator.index_in(node.children);
     node.count -= node.children[index].node.count;
     auto removed = remove(node.children.mutate(index).node, locator);
     node.count += node.children[index].node.count;
+    if constexpr (has_sums)
+      node.sum -= removed.value.summand();
     if (node.children[index].node.count == 0) {
       node.children.erase(index);
     } else if (node.children[index].node.node_size() < max_fanout / 4) {
@@ -565,6 +653,7 @@ class tree {
       right.node.children.mutate(0).separator =
           right.separator; // no longer a first child, so it needs a separator
     left.children.append(std::move(right.node.children));
+    left.update_sum();
     return true;
   }
 
@@ -578,14 +667,16 @@ class tree {
     if (node.children.empty()) {
       auto rest = node.entries.split_off(locator.index_in(node.entries));
       front.entries = std::exchange(node.entries, std::move(rest));
-      return front;
+    } else {
+      auto rest = node.children.split_off(locator.index_in(node.children));
+      front.children = std::exchange(node.children, std::move(rest));
+      if (locator.rank > 0) { // the split point is inside this child
+        auto child_node = split_front(node.children.mutate(0).node, locator.rank);
+        front.children.insert(front.children.size(), {node.children[0].separator, std::move(child_node)});
+      }
     }
-    auto rest = node.children.split_off(locator.index_in(node.children));
-    front.children = std::exchange(node.children, std::move(rest));
-    if (locator.rank > 0) { // the split point is inside this child
-      auto child_node = split_front(node.children.mutate(0).node, locator.rank);
-      front.children.insert(front.children.size(), {node.children[0].separator, std::move(child_node)});
-    }
+    front.update_sum();
+    node.update_sum();
     return front;
   }
 
@@ -613,5 +704,14 @@ class tree {
 
   subtree root_;
 };
+
+/// A longer key ends its run. With colliding hashes, a run of such keys would take long to compare.
+inline constexpr std::size_t max_key_bytes_in_run = 256;
+
+/// How many scattered entries a loader sorts before it inserts them into a tree of this size. The limit
+/// bounds its extra memory, and the time for one run.
+constexpr std::size_t sorted_run_length(std::size_t tree_size) {
+  return std::clamp<std::size_t>(tree_size / 8, 1 << 10, 1 << 17);
+}
 
 } // namespace troupe::store

@@ -1,10 +1,13 @@
 #!/bin/sh
 # Runs three durable nodes with much data: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]
-#                                          | transfer [MILLISECONDS]
+#                                          | expiring [COUNT] | transfer [MILLISECONDS]
 #
 #   limit   nodes with maxmemory 1 GB and `ulimit -d` of 2 GB are filled until -OOM, churned for SECONDS (300), and one
 #           is replaced
 #   keys    COUNT keys (20 million) go through a snapshot, a restart, a leader kill and a node replacement under load
+#   expiring
+#           the times to write COUNT sessions (10 million) with scattered TTLs, to restart, to replace a node and to
+#           back up, and in each the longest that a client waits for a SET
 #   snapshot
 #           one client's median latency with and without a BGSAVE of COUNT keys (4 million), on one node and on three
 #   transfer
@@ -177,6 +180,55 @@ run_keys() {
   report_checksums
 }
 
+# ---- expiring
+
+write_sessions() {
+  awk -v count="$keys" 'BEGIN {
+    for (i = 0; i < count; i++) {
+      for (random = ""; length(random) < 48;) random = random sprintf("%08x", rand() * 2 ^ 31)
+      printf "SET session:%s%012d user=%047d%s EX %d\r\n", substr(random, 25), i, i, random, 3600 + rand() * 82800
+    }
+  }' | redis-cli -p $port --pipe >/dev/null
+}
+restart_nodes() {
+  for n in "$@"; do kill_process "node$n"; done
+  for n in "$@"; do run_node "$n"; done
+  for n in "$@"; do await serves_reads "node$n"; done
+}
+replace_quietly() { replace_node "$@" >/dev/null; }
+back_up() { "$bin/troupe-admin" backup "127.0.0.1:$((port + $1))" "$work_dir/backup" >/dev/null; }
+
+# observe LABEL NODE COMMAND...: runs the command while a client writes through the node
+observe() {
+  label=$1
+  spawn client python3 -B "$(dirname "$0")/longest_wait.py" $((port + $2)) "$work_dir/wait"
+  await test -e "$work_dir/wait"
+  shift 2
+  started=$(now)
+  "$@"
+  report_time "$label" "$started"
+  rm "$work_dir/wait"
+  reap client
+  report "  a client's longest wait" "$(tail -n 1 "$(log_of client)")"
+  for n in 0 1 2; do await is_snapshotting $n 0; done
+}
+
+run_expiring() {
+  keys=$1
+  start_cluster
+  observe "writing $keys expiring keys" 1 write_sessions
+  report_memory
+  report_checksums # which takes a snapshot on each node
+  first=$(leader)
+  observe "restart of the leader after kill -9" $(((first + 1) % 3)) restart_nodes "$first"
+  observe "restart of all nodes after kill -9" 0 restart_nodes 0 1 2
+  first=$(leader)
+  observe "replacement of a follower, until it votes" "$first" replace_quietly $(((first + 1) % 3)) "$first"
+  observe "backup" "$first" back_up "$first"
+  report_memory
+  report_checksums
+}
+
 # ---- snapshot
 
 # sample NODE COMMAND...: prints the median latency in ms of a few requests of one client
@@ -265,7 +317,8 @@ run_transfer() {
 case ${2:-} in
   limit) run_limit "${3:-300}" ;;
   keys) run_keys "${3:-20000000}" ;;
+  expiring) run_expiring "${3:-10000000}" ;;
   snapshot) run_snapshot "${3:-4000000}" ;;
   transfer) run_transfer "${3:-200}" ;;
-  *) echo "usage: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT] | transfer [MILLISECONDS]" >&2 && exit 2 ;;
+  *) echo "usage: scripts/bench capacity limit [SECONDS] | keys [COUNT] | expiring [COUNT] | snapshot [COUNT] | transfer [MILLISECONDS]" >&2 && exit 2 ;;
 esac

@@ -226,4 +226,5 @@ def main():
     sys.exit("\n".join(f"FAILED: {failure}" for failure in failures) or None)
 
 
-main()
+if __name__ == "__main__":
+    main()

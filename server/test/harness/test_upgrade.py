@@ -1,11 +1,12 @@
 """Rolling upgrades from the previous release. scripts/upgrade builds it, and describes it in the environment."""
 import contextlib
+import itertools
 import os
 import time
 
 import pytest
 
-from client import command
+from client import Refusal, command
 from survival.attacks import limit_memory, replace_bitmap_in_scripts, write_bitmaps
 from workloads import LongStrings, Writer, any_tag_of, owns_tag, scripts_after_eviction
 
@@ -248,6 +249,45 @@ def test_commands_have_the_same_effects_in_a_mixed_group(cluster, upgrade):
         upgrade.start_as("new", node)
     new.await_info("raft_cluster_version", upgrade.new_version)
     assert keeps_used_script(new)
+
+
+def fill(node, prefix):
+    """Writes keys of many sizes until maxmemory refuses one, and returns the number of all keys."""
+    with node.connect() as connection, pytest.raises(Refusal, match="^OOM"):
+        for first in itertools.count(step=500):
+            keys = [(f"{prefix}:{n:0{n % 293 if n % 9 == 0 else 1}}", "v" * (n % 307 if n % 5 == 0 else 1)) for n in range(first, first + 500)]
+            connection.pipeline([command(*words) for key, value in keys for words in (
+                ["SET", key, value], ["SETEX", f"t{key}", 9999, value], ["HSETEX", f"h{key}", *["EX", 9999] * (len(key) % 2), "FIELDS", 1, "f", value])])
+    return node.call("DBSIZE")
+
+
+def test_a_full_group_holds_more_once_the_version_has_risen(cluster, upgrade):
+    def used_memory():
+        cluster.compare_checksums(group[0])
+        [used] = {int(node.info("used_memory")) for node in group}
+        return used
+
+    *firsts, last = group = upgrade.start_old_group("a", "--maxmemory=8mb")
+    keys, full = fill(last, "old"), used_memory()
+    for node in firsts:
+        node.stop()
+        upgrade.start_as("new", node)
+        with upgrade.leading(node):
+            assert (fill(node, node.name), used_memory()) == (keys, full)
+    # From here on, no checksum takes a snapshot. So the restart replays refused writes, and then the rise.
+    firsts[0].call("DEL", *firsts[0].call("KEYS", "old:1*"))
+    keys, full = fill(firsts[0], "mixed"), int(firsts[0].info("used_memory"))
+    before_rise = int(firsts[0].info("raft_applied_index"))
+    last.stop()
+    upgrade.start_as("new", last)
+    last.await_info("raft_cluster_version", upgrade.new_version)
+    assert int(last.info("used_memory")) < 0.9 * full
+    more_keys, full = fill(last, "new"), int(last.info("used_memory"))
+    assert more_keys > 1.1 * keys
+    assert firsts[0].snapshot_index() < before_rise
+    firsts[0].kill()
+    upgrade.start_as("new", firsts[0])
+    assert (firsts[0].call("DBSIZE"), used_memory()) == (more_keys, full)
 
 
 def test_a_scan_continues_on_any_node_of_a_mixed_group(upgrade):

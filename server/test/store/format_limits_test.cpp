@@ -43,7 +43,7 @@ void require_loadable(keyspace_fixture& node) {
 void require_restorable(keyspace_fixture& node) {
   keyspace_fixture target;
   for (const auto& entry : node.state.state().databases[0].items()) {
-    const std::string key(entry.key.view());
+    const std::string key(entry.value.key());
     const auto reply = node.execute({"DUMP", key});
     std::string_view rest = reply;
     if (const auto payload = store::next_token(rest).value(); !payload.is_null())

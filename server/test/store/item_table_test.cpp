@@ -15,8 +15,12 @@ namespace {
 /// The reference model, in the same order as the table.
 using table_model = std::map<store::hashed_key, std::string>;
 
-std::string_view string_value(const store::shared_item& stored) {
+std::string_view string_value(const store::item_record& stored) {
   return stored->value.as<store::byte_string>()->first_page();
+}
+
+store::item_table::entry entry_of(const store::hashed_key_view& key, std::string_view value) {
+  return {{key.hash}, store::item_record(key.bytes, value, max_wall_time, 0)};
 }
 
 /// Checks iteration and all lookups against the model.
@@ -29,7 +33,7 @@ void check_matches_model(const store::item_table& table, const table_model& expe
   std::size_t rank = 0;
   auto entry = table.begin();
   for (const auto& [key, value] : expected) {
-    REQUIRE(entry->key == key);
+    REQUIRE(store::hashed_key(entry->sort_key()) == key);
     REQUIRE(string_value(entry->value) == value);
     REQUIRE(table.find(key) == &*entry);
     REQUIRE(table.iterator_at(rank) == entry);
@@ -53,7 +57,9 @@ TEST_CASE("item_table matches std::map and copies are isolated from writes") {
     std::vector<std::pair<store::item_table, table_model>> copies;
     const auto range = seed % 3 == 0 ? 50 : 60'000; // 60,000 is enough to reach max_buckets
     for (int step = 0; step < 100'000; ++step) {
-      const store::hashed_key key(store::hashed_key_view(std::to_string(rng.below(range))));
+      store::hashed_key key(store::hashed_key_view(std::to_string(rng.below(range))));
+      if (seed >= 3)
+        key.hash &= ~std::uint64_t{0} << 55; // hundreds of keys collide
       const bool shrinks = step > 70'000;
       const auto existing = expected.find(key);
       REQUIRE((table.find(key) != nullptr) == (existing != expected.end()));
@@ -62,11 +68,11 @@ TEST_CASE("item_table matches std::map and copies are isolated from writes") {
         table.erase(key);
       } else if (existing != expected.end()) {
         existing->second += 'x';
-        table.find_mutable(key)->value.mutate().value.as<store::byte_string>()->assign(existing->second);
+        table.find_mutable(key)->value.open().as<store::byte_string>()->assign(existing->second);
       } else if (!shrinks) {
         const auto value = std::to_string(step);
         expected.emplace(key, value);
-        table.insert(key, store::shared_item({store::byte_string(value)}));
+        table.insert(entry_of(key, value));
       }
       if (rng.below(20'000) == 0)
         copies.emplace_back(table, expected);
@@ -81,7 +87,7 @@ TEST_CASE("item_table lower_bound handles empty tables and out-of-range hashes")
   store::item_table table;
   CHECK(table.begin() == table.end());
   CHECK(table.lower_bound(store::hashed_key_view("a")) == table.end());
-  table.insert(store::hashed_key(store::hashed_key_view("a")), store::shared_item({}));
+  table.insert(entry_of(store::hashed_key_view("a"), ""));
   CHECK(table.lower_bound(store::hashed_key_view(std::uint64_t{0})) == table.begin());
   CHECK(table.lower_bound(store::hashed_key_view(UINT64_MAX)) ==
         table.end()); // a client can send this SCAN cursor
@@ -92,14 +98,13 @@ TEST_CASE("item_table lower_bound handles empty tables and out-of-range hashes")
 TEST_CASE("item_table is freed incrementally without affecting copies") {
   store::item_table table;
   for (int n = 0; n < 5'000; ++n)
-    table.insert(store::hashed_key(store::hashed_key_view(std::to_string(n))),
-                 store::shared_item({store::byte_string("old")}));
+    table.insert(entry_of(store::hashed_key_view(std::to_string(n)), "old"));
   const auto copy = table;
   for (int n = 0; n < 5'000; ++n)
     table.find_mutable(store::hashed_key_view(std::to_string(n)))->value =
-        store::shared_item({store::byte_string("new")});
+        store::item_record(std::to_string(n), "new", max_wall_time, 0);
   std::size_t values = 0;
-  const auto count = [&values](const store::shared_item& stored) { values += string_value(stored) == "new"; };
+  const auto count = [&values](const store::item_record& stored) { values += string_value(stored) == "new"; };
   while (!table.empty())
     CHECK(table.free_step(count) <= 32);
   CHECK(values == 5'000);

@@ -33,28 +33,38 @@ TEST_SUITE_BEGIN("maxmemory");
 
 TEST_CASE("accounting is the same on every platform and in every release of a cluster version") {
   const std::string name(100, 'n');
-  const std::pair<std::string, std::size_t> steps[] = {
-      {"SET s v", 88},
-      {"SETRANGE s 999 v", 1024},
-      {"EXPIRE s 100", 40},
-      {"RPUSH l a " + name, 269},
-      {"HSET h f v", 104},
-      {"HSET h f " + name, 178},
-      {"SADD t 1 2", 104},
-      {"SADD t " + name, 218},
-      {"ZADD z 1 a", 104},
-      {"ZADD z 1 " + name, 300},
-      {"XADD x 1 f v", 251},
-      {"XGROUP CREATE x g 0", 130},
-      {"XREADGROUP GROUP g c STREAMS x >", 160},
-      {"SCRIPT LOAD \"return 1\"", 200},
-      {"FUNCTION LOAD \"#!lua name=a\nredis.register_function(('f'):rep(500), function() end)\"", 1480}};
-  keyspace_fixture node;
-  for (const auto& step : steps) {
-    const auto& [line, added_bytes] = step;
-    const auto before = node.state.used_bytes();
-    node.run(line);
-    CHECK_MESSAGE(node.state.used_bytes() == before + added_bytes, step.first);
+  struct growth {
+    std::string line;
+    std::size_t before_records;
+    std::size_t with_records;
+  };
+  const growth steps[] = {
+      {"SET s v", 88, 40},
+      {"SETRANGE s 999 v", 1024, 1056},
+      {"EXPIRE s 100", 40, 40},
+      {"RPUSH l a " + name, 269, 253},
+      {"HSET h f v", 104, 88},
+      {"HSET h f " + name, 178, 178},
+      {"SADD t 1 2", 104, 88},
+      {"SADD t " + name, 218, 218},
+      {"ZADD z 1 a", 104, 88},
+      {"ZADD z 1 " + name, 300, 300},
+      {"XADD x 1 f v", 251, 235},
+      {"XGROUP CREATE x g 0", 130, 130},
+      {"XREADGROUP GROUP g c STREAMS x >", 160, 160},
+      {"SCRIPT LOAD \"return 1\"", 200, 200},
+      {"FUNCTION LOAD \"#!lua name=a\nredis.register_function(('f'):rep(500), function() end)\"", 1480,
+       1480}};
+  for (const bool has_records : {false, true}) {
+    keyspace_fixture node;
+    node.state.use_version(cluster::item_record_version - (has_records ? 0 : 1));
+    for (const auto& step : steps) {
+      const auto before = node.state.used_bytes();
+      node.run(step.line);
+      CHECK_MESSAGE(node.state.used_bytes() - before ==
+                        (has_records ? step.with_records : step.before_records),
+                    step.line);
+    }
   }
 }
 
@@ -179,7 +189,7 @@ TEST_CASE_FIXTURE(limited_store, "above the hard limit, only commands that canno
 TEST_CASE_FIXTURE(limited_store, "a rollback returns the memory of a string that has grown") {
   run("SETRANGE k 999 v");
   CHECK(run(multi({"APPEND k " + large, "COPY k l"})).starts_with("ERR request exceeds max-request-memory"));
-  CHECK(state.state().databases[0].find("k")->value.as<store::byte_string>()->heap_bytes() == 1'024);
+  CHECK(store::value_bytes(state.state().databases[0].find("k")->value) == 1'024);
 }
 
 TEST_SUITE_END();

@@ -201,12 +201,6 @@ TEST_CASE("a byte_string matches std::string") {
   }
 }
 
-#ifdef __GLIBCXX__
-TEST_CASE("the accounted size of an item is its real size") {
-  CHECK(sizeof(store::item) == store::item_bytes);
-}
-#endif
-
 TEST_SUITE_END();
 
 } // namespace troupe::test::packed

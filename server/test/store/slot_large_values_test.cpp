@@ -119,7 +119,7 @@ TEST_CASE_FIXTURE(two_shards, "slots: a chunk has a limited number of members, h
   slot_move move(source, target, slot_b);
   target.must(move.next_chunk());
   const auto& open = target.state.state().databases[store::open_record_database];
-  REQUIRE(open.find("value") != nullptr);
+  REQUIRE(open.find("value"));
   CHECK(store::element_count(open.find("value")->value) == slot_exporter::max_chunk_members);
 }
 

@@ -148,7 +148,7 @@ inline std::string tag_of(hash_slot slot) {
 inline std::map<std::string, std::string> contents(shard& node, hash_slot slot) {
   std::map<std::string, std::string> found;
   for (const auto& entry : node.state.state().databases[0].items())
-    if (const std::string key(entry.key.view());
+    if (const std::string key(entry.value.key());
         cluster::slot_of(key) == slot && node.execute({"EXISTS", key}) != ":0\r\n")
       found[key] = node.execute({"DUMP", key}) + node.execute({"PTTL", key});
   return found;

@@ -116,4 +116,31 @@ TEST_CASE("the verifier rejects exactly the snapshots that the loader rejects") 
   }
 }
 
+TEST_CASE("expiry times and members that are loaded in several sorted runs are all found") {
+  constexpr int count = 4'000;
+  keyspace_fixture source, target;
+  const auto name_of = [](int n) { return std::string(n == 2'500 ? 300 : 1, 'm') + std::to_string(n); };
+  for (int n = 0; n < count; ++n) {
+    source.execute({"ZADD", "z", std::to_string(n), name_of(n)});
+    source.execute({"PSETEX", name_of(n), std::to_string(1 + n), "v"}, n % 4 == 0 ? 1 : 0);
+  }
+  auto snapshot = source.snapshot();
+  const auto reader = target.state.make_snapshot_reader();
+  REQUIRE_FALSE(read_in_chunks(*reader, snapshot, 1'000));
+  target.state.load_snapshot(*reader);
+  CHECK(target.state.used_bytes() == source.state.used_bytes());
+  const auto& databases = target.state.state().databases;
+  for (int n = 0; n < count; ++n) {
+    REQUIRE(target.run("ZRANK z " + name_of(n)) == std::to_string(n));
+    REQUIRE(databases[0].size() + databases[1].size() == static_cast<std::size_t>(1 + count - n));
+    target.state.advance_time({++target.now.ms});
+  }
+
+  source.run("DEL m3001");
+  snapshot = source.snapshot();
+  snapshot.replace(snapshot.find("m3001"), 5, "m1999");
+  store::snapshot_loader loader(mode::load);
+  CHECK(read_in_chunks(loader, snapshot, 1'000).value_or("").ends_with("member does not fit the encoding"));
+}
+
 } // namespace troupe::test::loading

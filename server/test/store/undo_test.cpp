@@ -186,7 +186,7 @@ TEST_CASE("a savepoint copies neither a large string nor the untouched parts of 
     node.run("RPUSH l element");
   const auto& database = node.state.state().databases[0];
   const auto address_of = [&](std::string_view key) -> const void* {
-    const auto& value = database.find(key)->value;
+    const auto value = database.find(key)->value;
     return value.as<store::byte_string>() ? value.as<store::byte_string>()->first_page().data()
                                           : value.as<store::list>()->at(0).data();
   };
