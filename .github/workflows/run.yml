@@ -6,6 +6,7 @@ on:
       command: {type: string, required: true}
       debian: {type: string, default: "12"}
       compiler: {type: string, default: g++} # or clang++
+      tarball: {type: string, default: ""} # keeps that of this processor as an artifact
 
 jobs:
   run:
@@ -33,3 +34,9 @@ jobs:
           restore-keys: ccache-${{ inputs.debian }}-${{ inputs.compiler }}-${{ inputs.command }}-
       - run: git config --global --add safe.directory "$PWD"
       - run: ${{ inputs.command }}
+      - if: inputs.tarball != ''
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ inputs.tarball }}
+          path: build/packages/troupe-*-${{ inputs.tarball }}.tar.gz
+          if-no-files-found: error

@@ -83,7 +83,7 @@ bool log_as_json(const CLI::App& app, const std::string& error) {
 }
 
 int run_server(int argc, char** argv) {
-  forward_admin_command(argc, argv);
+  reject_admin_command(argc > 1 ? argv[1] : "");
   CLI::App app("A Raft-replicated, Redis-compatible key-value store.\n\n"
                "  troupe-server                              keeps all data in memory\n"
                "  troupe-server --data DIR                   a lone node; creates or reopens DIR\n"

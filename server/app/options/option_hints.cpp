@@ -7,14 +7,10 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
 #include <map>
 #include <sstream>
@@ -275,14 +271,6 @@ usage_error unknown_word_error(const CLI::App& app, const std::string& word) {
   return common::unexpected_argument_error(app, word);
 }
 
-/// A path, or the bare name, which execvp() looks up in PATH.
-std::string admin_program() {
-  constexpr auto name = "troupe-admin";
-  std::error_code error;
-  const auto beside = std::filesystem::read_symlink("/proc/self/exe", error).replace_filename(name);
-  return std::filesystem::exists(beside, error) ? beside.string() : name;
-}
-
 } // namespace
 
 std::string advise_on_option(const CLI::App& app, std::string_view name, std::string_view dashes) {
@@ -359,19 +347,10 @@ void explain_unknown_arguments(CLI::App& app) {
   });
 }
 
-void forward_admin_command(int argc, char** argv) {
-  const std::string_view command = argc > 1 ? argv[1] : "";
-  if (std::ranges::find(admin_commands, command) == admin_commands.end())
-    return;
-  // Unlike fmt::print(), this does not throw if standard error is full or closed.
-  std::fputs(fmt::format("troupe-server: {0} has moved: use `troupe-admin {0}`\n", command).c_str(), stderr);
-  auto program = admin_program();
-  argv[0] = program.data();
-  ::execvp(program.c_str(), argv);
-  if (errno != ENOENT)
-    throw usage_error(fmt::format("cannot run {}: {}", program, std::strerror(errno)));
-  throw usage_error("troupe-admin is neither in this program's directory nor in PATH. The package and the "
-                    "tarball contain it; in a source tree, `scripts/run admin` builds it");
+void reject_admin_command(std::string_view first_argument) {
+  if (std::ranges::count(admin_commands, first_argument) > 0)
+    throw usage_error(
+        fmt::format("{0} is a subcommand of another program: use `troupe-admin {0}`", first_argument));
 }
 
 } // namespace troupe::app

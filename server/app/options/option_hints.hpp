@@ -27,9 +27,7 @@ usage_error removed_error(std::string_view name);
 /// Makes the parser throw a usage_error with advice for the first unknown argument.
 void explain_unknown_arguments(CLI::App& app);
 
-/// If the first argument is a subcommand that has moved to troupe-admin, prints a notice and replaces this
-/// process with troupe-admin, from this program's directory or else from PATH. Throws usage_error if that
-/// fails.
-void forward_admin_command(int argc, char** argv);
+/// Throws usage_error for a subcommand of troupe-admin, before its options are taken for those of the server.
+void reject_admin_command(std::string_view first_argument);
 
 } // namespace troupe::app

@@ -238,32 +238,13 @@ TEST_CASE("command line: --help names troupe-admin before the options") {
   CHECK(help.find("troupe-admin") < help.find("\n  --"));
 }
 
-TEST_CASE("command line: an old subcommand adds only a notice to what troupe-admin does") {
-  const auto notice = [](const std::string& command) {
-    return fmt::format("troupe-server: {0} has moved: use `troupe-admin {0}`\n", command);
-  };
+TEST_CASE("command line: a subcommand of troupe-admin is refused with that name") {
   for (const std::string command :
-       {"status", "backup", "verify", "restore", "recover", "import", "compare", "certificates"})
-    CHECK(run_server_command(command + " --help").output ==
-          notice(command) + run_admin_command(command + " --help").output);
-  const temp_directory empty;
-  const auto stdout_of = [&empty](const char* program) {
-    return run_shell_command(fmt::format("({} verify {} 2>/dev/null)", program, empty.path()));
-  };
-  CHECK(stdout_of(TROUPE_SERVER).status == 1);
-  CHECK(stdout_of(TROUPE_SERVER).output == stdout_of(TROUPE_ADMIN).output);
-}
-
-TEST_CASE("command line: an old subcommand finds troupe-admin in PATH, or says how to get it") {
-  const temp_directory home;
-  std::filesystem::copy_file(TROUPE_SERVER, home / "troupe-server");
-  const auto run_with_path = [&home](const std::string& path) {
-    return run_shell_command(fmt::format("PATH={} {} status --help", path, home / "troupe-server"));
-  };
-  CHECK(run_with_path(std::filesystem::path(TROUPE_ADMIN).parent_path()).status == 0);
-  const auto missing = run_with_path(home.path());
-  CHECK(missing.status == 2);
-  CHECK(missing.contains("`scripts/run admin` builds it"));
+       {"status", "backup", "verify", "restore", "recover", "import", "compare", "certificates"}) {
+    const auto result = run_server_command(command + " --help");
+    CHECK(result.status == 2);
+    CHECK(result.contains("use `troupe-admin " + command));
+  }
 }
 
 TEST_CASE("command line: the log names the leader") {

@@ -1,0 +1,31 @@
+# Builds the tarballs for a tag such as v1.2.3, and attaches them to its release, with their checksums.
+name: release
+on:
+  push: {tags: ["v*"]}
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        include:
+          - {machine: x86_64, command: scripts/package}
+          - {machine: aarch64, command: scripts/package --arm64}
+    uses: ./.github/workflows/run.yml
+    with:
+      command: ${{ matrix.command }}
+      tarball: ${{ matrix.machine }}
+  publish:
+    needs: build
+    runs-on: ubuntu-latest
+    permissions: {contents: write}
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+      TAG: ${{ github.ref_name }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with: {merge-multiple: true}
+      # This also fails if the tag is not the version of the programs.
+      - run: sha256sum "troupe-${TAG#v}"-linux-{x86_64,aarch64}.tar.gz >SHA256SUMS
+      - run: gh release view "$TAG" || gh release create "$TAG" --verify-tag --notes "See CHANGELOG.md."
+      - run: gh release upload "$TAG" --clobber troupe-*.tar.gz SHA256SUMS
