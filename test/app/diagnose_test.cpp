@@ -158,6 +158,11 @@ TEST_CASE("diagnose accepts one type of reply for votes and appends") {
   check_innocent("one-reply-type+snapshots");
 }
 TEST_CASE("diagnose accepts messages that have every field") { check_innocent("all-fields+cuts-on-refusal"); }
+TEST_CASE("a snapshot that looks like an append also brings the values that were overwritten") {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", "snapshots"), {"--only", "survey"});
+  CHECK_MESSAGE(result.report["findings"].Empty(), result.out);
+}
 TEST_CASE("diagnose accepts late acknowledgements") { check_innocent("late-acks"); }
 TEST_CASE("diagnose accepts another index base, and a fixed first leader") {
   check_innocent("zero-based+fixed-first-leader");

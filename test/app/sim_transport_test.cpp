@@ -110,7 +110,7 @@ TEST_CASE("an oversized message is truncated by seqpacket and reassembled by str
     const auto result = run_short_scenario(transport, "oversized-message", 2, 20);
     CAPTURE(result.out);
     CHECK(result.status == (transport == "seqpacket" ? 1 : 0));
-    CHECK(result.failed("0000: malformed message: not JSON") == (transport == "seqpacket"));
+    CHECK(result.failed("0000: malformed message: too long for the transport") == (transport == "seqpacket"));
   }
 }
 

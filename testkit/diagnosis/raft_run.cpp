@@ -276,6 +276,17 @@ bool raft_run::is_new_in_term(put_index put, const raft_message& append) const {
          observed.puts[put]->first_sent() >= leader->first_message().sent;
 }
 
+/// A snapshot shows values and is acknowledged, so it can be recognized as a further type of append.
+static bool may_be_snapshot(const protocol& known, const raft_message& item) {
+  if (item.part != role::append || item.body->puts.empty())
+    return item.part == role::other;
+  return known.has(position::prev_index)
+             ? !item.read(position::prev_index)
+             : std::ranges::any_of(known.patterns.at(role::append), [&](const pattern& other) {
+                 return !other.entries.empty() && other.entries != item.matched->entries;
+               });
+}
+
 /// Ids and names of operations are short. But a message of an unknown role, or one with entries of which
 /// none can be read, gets the benefit of any doubt.
 bool raft_run::may_carry(const raft_message& item, put_index put) const {
@@ -285,7 +296,7 @@ bool raft_run::may_carry(const raft_message& item, put_index put) const {
   const auto overwrites = [&](put_index other) {
     return observed.puts[other]->key == observed.puts[put]->key;
   };
-  if (item.part == role::other && std::ranges::any_of(item.body->puts, overwrites) &&
+  if (may_be_snapshot(known, item) && std::ranges::any_of(item.body->puts, overwrites) &&
       leadership_of(item.from, item.sent))
     return true;
   return !shows_values || !first_appends[put] || item.body->carries(put) ||

@@ -79,7 +79,7 @@ test("the explanation needs no scrolling, and links to its events", async () => 
 });
 
 test("the page of a finding opens on its evidence, and has the source lines", () => {
-  const url = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./mine --seed 1 --only long-old-log");
+  const url = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./mine --seed 1 --only conflicting-follower");
   return inspect({ url }, async (page) => {
     assert.match(await text(page, "#verdict"), /broken rule: \d+: ack-before-majority/);
     assert.match(await text(page, "#details .content"), /"type": "ok"/);

@@ -124,7 +124,7 @@ TEST_CASE_FIXTURE(unknown_protocol, "recognition: one type of reply for votes an
   SUBCASE("none does") {
     ack = vote;
     const auto known = recognize();
-    CHECK(known.why_unrecognized() == "votes and acknowledgements have the same type and the same fields");
+    CHECK(known.why_unrecognized() == "votes could not be told from acknowledgements");
     CHECK_FALSE(known.has(role::append_ack));
   }
 }

@@ -93,7 +93,9 @@ void late_rival(provoker& run) {
   run.network("the rival of {follower} campaigns alone", [&](const auto& item) {
     if (item.from == run.follower && item.part == role::vote_request)
       return item.term == run.campaigns[item.from] ? hold : drop;
-    return involves(item, run.old_leader) || involves(item, run.follower) ? drop : deliver;
+    return involves(item, run.old_leader) || involves(item, run.follower) || may_add_idle_entries(run, item)
+               ? drop
+               : deliver;
   });
   await_new_leader(run);
   run.wait(0.05);
@@ -178,6 +180,7 @@ void long_old_log(provoker& run) {
   cut_off_pair(run);
   for (int entry = 0; entry < 5; ++entry) {
     run.put(run.old_leader, 2);
+    run.pad_log(run.old_leader);
     run.wait(0.05);
   }
   await_new_leader(run);

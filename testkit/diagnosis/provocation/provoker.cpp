@@ -113,6 +113,14 @@ void provoker::get(const replica_id& to, int key) {
   then([this, &to, key] { request(to, history::operation_kind::get, key); });
 }
 
+void provoker::pad_log(const replica_id& leading) {
+  constexpr int requests = 4;
+  then([this, &leading] {
+    for (int sent = 0; sent < requests && has_idle_key_; ++sent)
+      send(leading, idle_client, history::operation_kind::get, idle_key);
+  });
+}
+
 void provoker::cast() {
   then([this] {
     old_leader = leader;

@@ -43,6 +43,8 @@ class provoker final : public course::adversary {
   /// From now on, sends a request to each replica that has had no message for a while. Without that, one that
   /// blocks in `recvfrom` neither campaigns nor sends heartbeats.
   void keep_awake();
+  /// If so, a leader that logs gets keeps appending entries of which the script does not know.
+  bool is_keeping_awake() const { return next_wake_up_ != never; }
   /// The longest election timeout, in the unit of scripts.
   double longest_timeout() const;
   /// Whether the replica has one of these letters. `cast` calls `old_leader` A, `follower` B, and the rest C
@@ -54,6 +56,9 @@ class provoker final : public course::adversary {
   /// These send one request to the replica that `to` names when the step runs, and do not wait.
   void put(const replica_id& to, int key);
   void get(const replica_id& to, int key);
+  /// Sends a few more of the requests of `keep_awake`, if there are any. A log that is meant to be long then
+  /// stays longer than that of a later leader.
+  void pad_log(const replica_id& leading);
   /// Sets `old_leader` to the current leader and `follower` to another replica, and forgets all candidates.
   void cast();
   void then(std::function<void()> action);

@@ -24,6 +24,10 @@ bool involves(const raft_message& item, replica_id replica) {
   return item.from == replica || item.to == replica;
 }
 
+bool may_add_idle_entries(const provoker& run, const raft_message& item) {
+  return run.is_keeping_awake() && item.part == role::append && !item.is_heartbeat;
+}
+
 void begin(provoker& run) {
   const auto has_leader = [&] { return run.leader != no_replica; };
   run.wait_until(has_leader, 4);
@@ -65,7 +69,10 @@ void favour_follower(provoker& run, double timeouts) {
     return item.part == role::vote && item.to != run.follower;
   };
   run.network("{follower} gets no appends, and nobody else gets votes", [=, &run](const auto& item) {
-    return is_rival_vote(item) || (item.part == role::append && item.to == run.follower) ? drop : deliver;
+    return is_rival_vote(item) || (item.part == role::append && item.to == run.follower) ||
+                   may_add_idle_entries(run, item)
+               ? drop
+               : deliver;
   });
   run.wait_until([&] { return run.leader == run.follower; }, 3);
   run.network("only {follower} gets votes, and can send appends", [=, &run](const auto& item) {
@@ -110,6 +117,8 @@ void elect(provoker& run, const std::string& candidates, const std::string& grou
 void send_puts(provoker& run, int count) {
   for (int put = 0; put < count; ++put) {
     run.put(run.leader, 1 + put % 3);
+    if (count > 1)
+      run.pad_log(run.leader);
     run.wait(0.03);
   }
 }

@@ -13,6 +13,8 @@ struct delayed {
   std::function<bool(const raft_message&)> test = [](const raft_message&) { return false; };
 };
 
+/// Whether the append may have requests of `keep_awake`, which would put its receiver ahead of a candidate.
+bool may_add_idle_entries(const provoker& run, const raft_message& item);
 bool involves(const raft_message& item, replica_id replica);
 bool is_within(const provoker& run, const raft_message& item, std::string_view group);
 

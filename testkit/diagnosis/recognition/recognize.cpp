@@ -589,7 +589,7 @@ class recognizer {
     find_reply_term(*vote);
     require_candidate(*vote, examples);
     if (shared_ && shared_->name.empty()) {
-      result_.doubt_about_votes = "votes and acknowledgements have the same type and the same fields";
+      result_.doubt_about_votes = "votes could not be told from acknowledgements";
     } else if (!is_plain(*vote, example)) {
       result_.doubt_about_votes = "no field of the replies to candidates tells a vote from a refusal";
     } else {
