@@ -267,11 +267,15 @@ def test_a_full_group_holds_more_once_the_version_has_risen(cluster, upgrade):
         [used] = {int(node.info("used_memory")) for node in group}
         return used
 
+    def start_new(node):  # a full group is never "healthy"
+        upgrade.launch("new", node)
+        cluster.await_group(group)
+
     *firsts, last = group = upgrade.start_old_group("a", "--maxmemory=8mb")
     keys, full = fill(last, "old"), used_memory()
     for node in firsts:
         node.stop()
-        upgrade.start_as("new", node)
+        start_new(node)
         with upgrade.leading(node):
             assert (fill(node, node.name), used_memory()) == (keys, full)
     # From here on, no checksum takes a snapshot. So the restart replays refused writes, and then the rise.
@@ -279,14 +283,14 @@ def test_a_full_group_holds_more_once_the_version_has_risen(cluster, upgrade):
     keys, full = fill(firsts[0], "mixed"), int(firsts[0].info("used_memory"))
     before_rise = int(firsts[0].info("raft_applied_index"))
     last.stop()
-    upgrade.start_as("new", last)
+    start_new(last)
     last.await_info("raft_cluster_version", upgrade.new_version)
     assert int(last.info("used_memory")) < 0.9 * full
     more_keys, full = fill(last, "new"), int(last.info("used_memory"))
     assert more_keys > 1.1 * keys
     assert firsts[0].snapshot_index() < before_rise
     firsts[0].kill()
-    upgrade.start_as("new", firsts[0])
+    start_new(firsts[0])
     assert (firsts[0].call("DBSIZE"), used_memory()) == (more_keys, full)
 
 
