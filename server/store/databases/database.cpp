@@ -74,15 +74,18 @@ void database::put(std::string_view key, value val, wall_time expires_at) {
 }
 
 void database::put_string(std::string_view key, std::string_view bytes, wall_time expires_at) {
-  const auto overwrite = [&](item_record& old, std::uint64_t version) {
-    if (old.has_string())
-      return old.try_overwrite(bytes, expires_at, version);
+  const auto overwrite = [&](item_table::entry& slot, std::uint64_t version) {
+    const auto old = *slot.value;
+    const auto string = old.value.as<byte_string>();
     // Truncating a much longer string would free its pages all at once.
-    auto* const buffer = existing(old.exclusive_value()).as<byte_string>();
-    if (!buffer || buffer->size() > byte_string::page_bytes + 2 * bytes.size())
+    if (!string || string->size() > byte_string::page_bytes + 2 * bytes.size())
       return false;
-    buffer->assign(bytes);
-    old.close(expires_at, version);
+    const bool changes_index = string->size() != bytes.size() || old.expires_at != expires_at;
+    if (changes_index)
+      untrack(slot);
+    slot.value.overwrite(bytes, expires_at, version);
+    if (changes_index)
+      track(slot);
     return true;
   };
   replace(key, overwrite, [&](const item_record* old, std::uint64_t version) {
@@ -101,7 +104,7 @@ void database::update_string(std::string_view key, std::string_view bytes) {
 
 void database::assign(std::string_view key, value val, wall_time expires_at) {
   replace(
-      key, [](item_record&, std::uint64_t) { return false; },
+      key, [](item_table::entry&, std::uint64_t) { return false; },
       [&](const item_record* old, std::uint64_t version) {
         return item_record(key, {std::move(val), expires_at, version}, old);
       });
@@ -117,11 +120,12 @@ void database::replace(std::string_view key, Overwrite overwrite, Create create)
   const auto version = ++shared_->last_version;
   if (slot) {
     save_for_undo(*slot);
-    untrack(*slot);
     // A record that is shared with a snapshot or the undo log must not be modified.
-    if (slot->value.is_shared() || !overwrite(slot->value, version))
+    if (slot->value.is_shared() || !overwrite(*slot, version)) {
+      untrack(*slot);
       shared_->lazy_free.add(std::exchange(slot->value, create(&slot->value, version)));
-    track(*slot);
+      track(*slot);
+    }
   } else {
     item_table::entry added{{view.hash}, create(nullptr, version)};
     if (shared_->undo.is_active())
@@ -467,7 +471,7 @@ void database::save_contents_for_undo() {
 }
 
 void database::save_for_undo(const item_table::entry& slot) {
-  if (shared_->undo.protects(*slot.value))
+  if (shared_->undo.is_active() && shared_->undo.protects(*slot.value))
     shared_->undo.add(undo_log::replaced_item{index_, {slot.key.hash, {}}, slot.value});
 }
 

@@ -204,7 +204,7 @@ class database {
   bool try_untrack(const item_table::bucket& erased);
   void track_all();
   void assign(std::string_view key, value val, wall_time expires_at);
-  /// Calls `create(record or null, version)` for a new record, unless `overwrite(record, version)` can reuse
+  /// Calls `create(record or null, version)` for a new record, unless `overwrite(entry, version)` can reuse
   /// the old one.
   template <class Overwrite, class Create>
   void replace(std::string_view key, Overwrite overwrite, Create create);

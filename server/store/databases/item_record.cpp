@@ -135,16 +135,25 @@ void item_record::write_stamps(wall_time expires_at, std::uint64_t version) {
     std::memcpy(const_cast<char*>(header_->expiry_bytes()), &expires_at.ms, sizeof(wall_time));
 }
 
-bool item_record::try_overwrite(std::string_view string, wall_time expires_at, std::uint64_t version) {
-  if (!has_string() || is_shared() || (header_->has_expiry != 0) != (expires_at != max_wall_time))
-    return false;
-  if (string.size() != header_->string_size)
-    if (const auto sizes = shape::for_string(header_->key_size, string.size(), header_->has_expiry != 0);
-        sizes.kind != layout::with_string || sizes.record_bytes() != current_shape().record_bytes())
-      return false;
-  write_string(string);
-  write_stamps(expires_at, version);
-  return true;
+bool item_record::has_room_for(std::size_t string_size) const {
+  const auto sizes = shape::for_string(header_->key_size, string_size, header_->has_expiry != 0);
+  return sizes.kind == layout::with_string && sizes.record_bytes() == current_shape().record_bytes();
+}
+
+void item_record::overwrite(std::string_view string, wall_time expires_at, std::uint64_t version) {
+  expects(!is_shared());
+  const bool keeps_expiry_field = (header_->has_expiry != 0) == (expires_at != max_wall_time);
+  if (!has_string()) {
+    auto& buffer = existing(value_of(header_).as<byte_string>());
+    const bool keeps_layout = keeps_expiry_field && buffer.size() == string.size();
+    buffer.assign(string);
+    keeps_layout ? write_stamps(expires_at, version) : close(expires_at, version);
+  } else if (keeps_expiry_field && (string.size() == header_->string_size || has_room_for(string.size()))) {
+    write_string(string);
+    write_stamps(expires_at, version);
+  } else {
+    *this = item_record(key(), string, expires_at, version);
+  }
 }
 
 void item_record::change_shape(const shape& sizes) {

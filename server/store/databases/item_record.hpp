@@ -36,7 +36,7 @@ class item_record {
   /// Refers to a record without keeping it alive. Valid until the record changes or ends.
   class address {
    public:
-    std::string_view key() const {
+    [[gnu::always_inline]] std::string_view key() const {
       return header_->kind == layout::with_long_key
                  ? long_key_of(header_).view()
                  : std::string_view(header_->key_bytes(), header_->key_size);
@@ -71,7 +71,7 @@ class item_record {
 
   address where() const { return address(header_); }
   std::string_view key() const { return where().key(); }
-  item_view operator*() const {
+  [[gnu::always_inline]] item_view operator*() const {
     auto expires_at = max_wall_time;
     if (header_->has_expiry)
       std::memcpy(&expires_at.ms, header_->expiry_bytes(), sizeof(wall_time));
@@ -90,8 +90,9 @@ class item_record {
   /// Loads the record into the CPU's cache, without waiting for it.
   void prefetch() const;
 
-  /// Replaces a string inside the record with another. Returns false, and changes nothing, unless that fits.
-  bool try_overwrite(std::string_view string, wall_time expires_at, std::uint64_t version);
+  /// Reuses the memory of the old string if it can. With the same size and expiry time, the record stays
+  /// where it is. Precondition: the value is a string, and the record is not shared.
+  void overwrite(std::string_view string, wall_time expires_at, std::uint64_t version);
   /// The value, if it can be modified without moving the record. Otherwise null.
   value* exclusive_value() { return has_string() || is_shared() ? nullptr : &value_of(header_); }
   /// Returns the value for modification, which `close` ends.
@@ -108,6 +109,7 @@ class item_record {
   item_record(const shape& sizes, std::string_view key, const item_record* replaced);
   static value& value_of(header* start);
   static compact_string& long_key_of(header* start);
+  bool has_room_for(std::size_t string_size) const;
   void change_shape(const shape& sizes);
   void write_string(std::string_view string);
   void write_stamps(wall_time expires_at, std::uint64_t version);

@@ -31,8 +31,12 @@ std::size_t used_bytes(const keyspace_state& state) {
                           state.users->used_bytes() + state.pops.used_bytes();
   const bool has_expired_keys = state.shared.earliest_expiry <= state.shared.now;
   key_memory keys;
-  for (const auto& database : state.databases)
-    keys += has_expired_keys ? database.live_memory() : database.memory();
+  if (has_expired_keys)
+    for (const auto& database : state.databases)
+      keys += database.live_memory();
+  else // a loop of its own is much shorter, and every write comes here
+    for (const auto& database : state.databases)
+      keys += database.memory();
   return sum + state.shared.used_bytes_of(keys);
 }
 

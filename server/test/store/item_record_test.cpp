@@ -154,7 +154,7 @@ class twins {
   void modify(const std::string& key, wall_time expiry) {
     auto& expected = model_.at(key);
     const auto other = any_key();
-    const auto choice = random_.below(8);
+    const auto choice = random_.below(9);
     if (choice == 0) {
       node_.execute({"DEL", key});
       model_.erase(key);
@@ -170,6 +170,10 @@ class twins {
     } else if (choice == 4) {
       node_.execute({"COPY", key, other, "REPLACE"});
       model_.insert_or_assign(other, expected);
+    } else if (choice == 5) {
+      std::ranges::reverse(expected.bytes);
+      expected.is_list = false;
+      node_.execute({"SET", key, expected.bytes, "KEEPTTL"});
     } else {
       const auto added = any_bytes();
       expected.bytes += added;
