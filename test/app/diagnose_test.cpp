@@ -4,6 +4,7 @@
 #include "test/app/sim_support.hpp"
 #include "test/support/sanitizers.hpp"
 
+#include <algorithm>
 #include <csignal>
 #include <doctest/doctest.h>
 

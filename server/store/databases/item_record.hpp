@@ -65,6 +65,7 @@ class item_record {
     return *this;
   }
   ~item_record() {
+    // NOLINTNEXTLINE(*-narrowing-conversions, *.NewDelete): neither check understands a count in a bit field
     if (header_ && --header_->ref_count == 0)
       destroy();
   }

@@ -15,7 +15,7 @@ RANDOM = random.Random(1)
 SWEEP_BYTES = 40 << 20  # of the keys and values of one size
 SWEEP_KEYS = 200_000  # at most
 SWEEP_SIZES = [1, 8, 15, 16, 32, 64, 100, 128, 200, 255, 256, 1000, 1024, 4096, 16384]
-SETTLING_SECONDS = 2  # for the allocator to return what a server has freed
+SETTLING_SECONDS = 1  # for the allocator to return what a server has freed
 
 Usage = collections.namedtuple("Usage", "bytes cpu_seconds")
 
@@ -67,6 +67,7 @@ class Program:
                 written, keys = usage_of(server), server.call(["DBSIZE"])
                 server.call([self.save])
                 await_snapshot(server)
+                time.sleep(SETTLING_SECONDS)  # a node that is killed at once may still start from its log
             with self.running(data) as server:
                 assert server.call(["DBSIZE"]) == keys
                 reloaded = usage_of(server)

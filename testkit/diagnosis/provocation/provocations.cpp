@@ -449,7 +449,9 @@ void old_candidate(provoker& run) {
               [=, &run](const auto& item) {
                 if (item.part != role::vote_request)
                   return is_within(run, item, "ACD") ? deliver : drop;
-                if (item.from == run.follower && item.term == (*term = *term ? *term : item.term))
+                if (item.from == run.follower && !*term)
+                  *term = item.term;
+                if (item.from == run.follower && item.term == *term)
                   return hold;
                 *has_overtaken |= *term && item.term > *term && run.is_among(item.from, "E");
                 return *has_overtaken && run.is_among(item.from, "E") ? deliver : drop;
