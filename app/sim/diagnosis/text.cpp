@@ -125,7 +125,8 @@ std::string summarize_grades(const diagnosis_report& report, bool colour) {
     const auto grade = !run.verdict.passed() ? "FAILED"
                        : run.verdict.tiers   ? fmt::format("{}", fmt::join(*run.verdict.tiers, " "))
                                              : "passed";
-    const bool is_last = ++count % columns == 0 || count == results.size();
+    ++count;
+    const bool is_last = count % columns == 0 || count == results.size();
     text += fmt::format("    {:<12} {:<{}}{}", run.plan.scenario->name, grade, is_last ? 0 : 7,
                         is_last ? "\n" : "");
   }

@@ -5,6 +5,7 @@
 #include "actors/json/transport.hpp"
 #include "app/sim/system/file_descriptor.hpp"
 #include "protocol/types.hpp"
+#include "testkit/course/scenario.hpp"
 
 #include <functional>
 #include <memory>

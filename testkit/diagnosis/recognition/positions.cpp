@@ -7,6 +7,7 @@
 #include "testkit/diagnosis/statistics.hpp"
 
 #include <functional>
+#include <utility>
 
 namespace troupe::diagnosis {
 
@@ -73,7 +74,7 @@ std::optional<position_field> best_field(const sample_set& samples, position whi
   const bool may_lag = which == position::commit_index || which == position::match_index;
   while (!hits.empty() && values.size() > 1) {
     const auto best = hits.extract(*most_frequent(hits));
-    const position_field source{best.key().first, best.key().second};
+    position_field source{best.key().first, best.key().second};
     if (share{best.mapped(), samples.all.size()}.value() < (may_lag ? min_lagging_matches : min_matches))
       break;
     if (passes_telling_samples(samples, which, source))
