@@ -6,7 +6,7 @@
 
 namespace troupe::cluster {
 
-/// The latest cluster version. Release 0.4.0 has version 4, and 0.5.0 has 5. Increment it for the first
+/// The latest cluster version. Release 0.5.0 has version 5, and 0.6.0 has 6. Increment it for the first
 /// change after a release that adds a command or a peer message, or changes what a write does.
 inline constexpr std::uint32_t latest_cluster_version = 6;
 
