@@ -48,4 +48,6 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     ${CMAKE_CURRENT_BINARY_DIR}/line_tracer.cpp
   PUBLIC troupe_testkit troupe_diagnosis troupe_command_line
   PRIVATE troupe_processes troupe_rapidjson troupe_drills troupe_web Threads::Threads)
+# This library is compiled last. As one unit, it would leave a second core idle for half a minute.
+set_target_properties(troupe_sim_program PROPERTIES UNITY_BUILD_BATCH_SIZE 12)
 troupe_program(sim)

@@ -289,6 +289,15 @@ TEST_CASE("diagnose does not acquit a replica whose failures no rule explains") 
     CHECK(contains(result.out, part));
 }
 
+TEST_CASE("a violation does not hide a failure that it does not explain") {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", "garbles-values+double-vote"),
+                               {"--only", "overtaken-append,rival-candidates"});
+  CAPTURE(result.out);
+  CHECK_FALSE(rules_in(result, "violation").empty());
+  CHECK(contains(result.out, "Failures that no rule explains"));
+}
+
 TEST_CASE("each distinct crash is a finding, and they come first") {
   const temp_directory dir;
   const auto result = diagnose(dir, link_replica(dir, "variant.py", "two-crashes+double-vote"),

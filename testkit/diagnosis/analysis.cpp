@@ -26,7 +26,8 @@ std::string_view why_unknown(const checked_run& run, input needed) {
   case input::values:
     return run.shows_values ? "" : "the appends do not show the values of puts in plain text";
   case input::positions:
-    return known.has(position::prev_index) ? "" : "no index was recognized in the appends";
+    return known.has(position::prev_index) ? ""
+                                           : "no field of the appends behaves like an index (see --protocol)";
   case input::last_entries:
     return known.has(position::last_index) && known.has(position::last_term)
                ? ""

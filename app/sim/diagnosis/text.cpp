@@ -64,7 +64,7 @@ std::string summarize(const diagnosis_report::entry& item, std::size_t number) {
          paragraph(item.example.finding.remedy, 4);
 }
 
-/// The failed runs without a cause. Those that are not the course's matter only once the violations are
+/// The failed runs without a cause. Those that are not the course's are only named until the violations are
 /// fixed.
 std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
   constexpr std::size_t max_runs = 3;
@@ -74,15 +74,15 @@ std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
   std::vector<std::string> others;
   for (std::size_t count = 0; const bool is_course : {true, false})
     for (const auto& [plan, run] : report.runs) {
-      if (plan->is_course() != is_course || !run.is_unexplained() || (has_violation && !is_course))
+      if (plan->is_course() != is_course || !run.is_unexplained())
         continue;
-      if (++count <= max_runs)
+      if ((is_course || !has_violation) && ++count <= max_runs)
         text += labelled("-", describe_failure(run));
       else
         others.push_back(plan->name);
     }
   if (!others.empty())
-    text += labelled("-", fmt::format("Also: {}.", fmt::join(others, ", ")));
+    text += labelled("-", fmt::format("{}{}.", text.empty() ? "" : "Also: ", fmt::join(others, ", ")));
   return text.empty() || !report.milestones.empty()
              ? ""
              : heading("Failures that no rule explains (the page tells what happened; try an ordinary run "
@@ -293,7 +293,9 @@ std::string format_text(const diagnosis_report& report, bool is_verbose, bool co
   if (!report.page.empty())
     text += fmt::format("Evidence and source: {}\n", report.page);
   if (!report.findings.empty() || report.has_violation_or_failure())
-    text += fmt::format("To replay a run with its evidence, add: --seed {} --only RUN\n", report.seed);
+    text += fmt::format(
+        "To replay a run with its evidence, which replaces that page, add: --seed {} --only RUN\n",
+        report.seed);
   return is_verbose ? format_evidence(report, colour) + text : text;
 }
 

@@ -38,8 +38,9 @@ std::string stall_reason(const cluster_status& status) {
     return "the leader cannot commit: a majority has stopped storing entries";
   if (status.longest_write_wait < problem_window)
     return {};
-  return fmt::format("a write has waited for {} s: a disk, a link or a script may be stuck",
-                     status.longest_write_wait / std::chrono::seconds(1));
+  return fmt::format(
+      "a write has waited for {} s: a disk, a link or a script may be stuck, or the cluster overloaded",
+      status.longest_write_wait / std::chrono::seconds(1));
 }
 
 void add_member_problems(const cluster_status::member& member, std::vector<problem>& problems) {

@@ -94,20 +94,19 @@ void elect(provoker& run, const std::string& candidates, const std::string& grou
   const auto term = std::make_shared<std::optional<std::int64_t>>();
   const auto max_lag = std::make_shared<int>(1); // in terms. Each request may restart a candidate's timer.
   run.then([=, &run] { *term = run.leader_term; });
-  run.network("appends are lost, and only " + placeholders_of(candidates) + " can get votes",
-              [=, &run](const auto& item) {
-                if (held.test(item) || (item.part == role::append && item.term > *term))
-                  return hold;
-                // Another replica's request only keeps a candidate's term from falling behind.
-                if (item.is_campaign() && !run.is_among(item.from, candidates))
-                  return item.part == role::vote_request && run.is_among(item.to, candidates) &&
-                                 item.term > run.terms[item.to] + *max_lag
-                             ? deliver
-                             : drop;
-                const bool is_rival_vote = item.part == role::vote && !run.is_among(item.to, candidates);
-                return is_within(run, item, group) && item.part != role::append && !is_rival_vote ? deliver
-                                                                                                  : drop;
-              });
+  run.network(
+      "appends are lost, and votes can reach " + placeholders_of(candidates), [=, &run](const auto& item) {
+        if (held.test(item) || (item.part == role::append && item.term > *term))
+          return hold;
+        // Another replica's request only keeps a candidate's term from falling behind.
+        if (item.is_campaign() && !run.is_among(item.from, candidates))
+          return item.part == role::vote_request && run.is_among(item.to, candidates) &&
+                         item.term > run.terms[item.to] + *max_lag
+                     ? deliver
+                     : drop;
+        const bool is_rival_vote = item.part == role::vote && !run.is_among(item.to, candidates);
+        return is_within(run, item, group) && item.part != role::append && !is_rival_vote ? deliver : drop;
+      });
   const auto has_new_leader = [=, &run] { return run.leader_term != *term; };
   run.wait_until(has_new_leader, 18);
   run.then([=] { *max_lag = 0; }); // for a candidate whose timeout is always the longest

@@ -41,21 +41,21 @@ check_result check_commit_without_majority(const checked_run& run) {
 } // namespace
 
 definition commit_without_majority() {
-  return {{.id = rule::commit_without_majority,
-           .name = "commit-without-majority",
-           .kind = rule_kind::safety,
-           .section = "5.3",
-           .remedy =
-               "Reset match indexes on winning. Raise one only by a reply of this term, to what it confirms.",
-           .demand =
-               "A leader commits an index only when a majority's match indexes have reached it. They "
-               "begin at 0 in each term. A reply counts only in the term of its append, only if it is a "
-               "success, and only for the entries of that append: the leader's log may have grown since.",
-           .situation = "only a minority acknowledges an entry",
-           .may_follow_from = {rule::accepted_mismatch, rule::ack_before_majority},
-           .code_words = "match ]= src majority"},
-          {input::appends, input::acks, input::values, input::positions},
-          check_commit_without_majority};
+  return {
+      {.id = rule::commit_without_majority,
+       .name = "commit-without-majority",
+       .kind = rule_kind::safety,
+       .section = "5.3",
+       .remedy =
+           "Commit only what a majority has confirmed in replies of this term. Forget older match indexes.",
+       .demand = "A leader commits an index only when a majority's match indexes have reached it. They "
+                 "begin at 0 in each term. A reply counts only in the term of its append, only if it is a "
+                 "success, and only for the entries of that append: the leader's log may have grown since.",
+       .situation = "only a minority acknowledges an entry",
+       .may_follow_from = {rule::accepted_mismatch, rule::ack_before_majority},
+       .code_words = "match ]= src majority"},
+      {input::appends, input::acks, input::values, input::positions},
+      check_commit_without_majority};
 }
 
 } // namespace troupe::diagnosis::rules

@@ -163,7 +163,8 @@ definition no_campaign() {
        .name = "no-campaign",
        .kind = rule_kind::progress,
        .section = "5.2",
-       .remedy = "Restart the election timer only for a valid append, a granted vote or your own campaign.",
+       .remedy =
+           "Campaign at every timeout. Only a valid append, a granted vote or a campaign restarts the timer.",
        .demand = "A follower or candidate campaigns when its election timer expires. Only an append of the"
                  " current leader, a granted vote and its own campaign restart that timer: not an old "
                  "leader's heartbeat, a refused request or a client. The timer must also expire while no "
