@@ -158,6 +158,10 @@ TEST_CASE("diagnose accepts refusals that look like consent") {
 TEST_CASE("diagnose accepts one type of reply for votes and appends") {
   check_innocent("one-reply-type+snapshots");
 }
+TEST_CASE("one type of reply is also recognized if a leader campaigns just after its own appends") {
+  const auto result = check_innocent("one-reply-type+blocking");
+  CHECK_MESSAGE(result.report["recognized"].GetBool(), result.out);
+}
 TEST_CASE("diagnose accepts messages that have every field") { check_innocent("all-fields+cuts-on-refusal"); }
 TEST_CASE("a snapshot that looks like an append also brings the values that were overwritten") {
   const temp_directory dir;

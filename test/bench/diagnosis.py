@@ -2,7 +2,7 @@
 """Diagnoses each planted bug and each legal design of test/app/replicas/variant.py, with timeouts and blocking.
 
 A bug is named if its rule is among the findings, and is first if no other violation comes before it. A legal design
-must have no violation. Advice on progress is listed for it, with the runs that show it.
+must have no violation. Advice on progress is listed for it, with the runs that show it, and so are its failed runs.
 The exit status is 1 if a legal design has a violation.
 """
 
@@ -43,7 +43,7 @@ def judge_design(report):
     findings = [found for found in report["findings"] if found["rule"] not in GRADES]
     notes = [f"{found['rule']} in {','.join(found['runs'])}" for found in findings]
     notes += [f"{run['scenario']} failed" for run in report["runs"] if not run["passed"]]
-    verdict = "accused" if any(found["kind"] == "violation" for found in findings) else "advised" if findings else "clean"
+    verdict = "accused" if any(found["kind"] == "violation" for found in findings) else "advised" if findings else "failed" if notes else "clean"
     return verdict, "; ".join([f"{len(report['checked'])} rules held", *notes])
 
 

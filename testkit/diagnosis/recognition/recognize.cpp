@@ -461,6 +461,16 @@ class recognizer {
 
   // ---- votes: what a winner has received from the peers that it asked
 
+  /// A leader that blocks may wake up, send appends, and campaign at once. The first replies are then no
+  /// votes.
+  static bool answers_only_campaign(const raft_run& run, const raft_message& reply) {
+    const auto* request = run.last_request_before(reply);
+    return request && request->part == role::vote_request &&
+           std::ranges::none_of(
+               run.arrived_between(reply.from, request->arrival - prompt_reply, reply.sent),
+               [&](const auto* item) { return item->part == role::append && item->from == reply.to; });
+  }
+
   std::vector<raft_message> replies_to_winners() const {
     std::vector<raft_message> found;
     for_each_run([&](const raft_run& run) {
@@ -471,11 +481,9 @@ class recognizer {
             campaign.first_append ? campaign.first_append->sent : campaign.request->sent + vote_period;
         std::set<std::pair<replica_id, std::string_view>> seen;
         for (const auto& item : run.sent_between(campaign.request->sent, end))
-          if (item.to == campaign.replica && item.arrival <= end && item.part == role::other)
-            if (const auto* request = run.last_request_before(item);
-                request && request->part == role::vote_request &&
-                seen.emplace(item.from, item.body->type).second)
-              found.push_back(item);
+          if (item.to == campaign.replica && item.arrival <= end && item.part == role::other &&
+              answers_only_campaign(run, item) && seen.emplace(item.from, item.body->type).second)
+            found.push_back(item);
       }
     });
     return found;
