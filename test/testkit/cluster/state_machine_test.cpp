@@ -443,7 +443,9 @@ TEST_CASE("state machine: a snapshot is loaded into a new object from make_state
 
 TEST_CASE("state machine: verify finds a forgotten member, and initial contents that survive a load") {
   const auto violation_with = [](const shop::settings& settings) {
-    testkit::test_cluster cluster({.make_state = shop::with(settings)});
+    testkit::cluster_options options;
+    options.make_state = shop::with(settings);
+    testkit::test_cluster cluster(options);
     cluster.execute({"SELL"});
     cluster.execute({"SELL"});
     return cluster.verify().at(0);

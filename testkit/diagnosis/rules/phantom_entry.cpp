@@ -13,7 +13,7 @@ namespace {
 std::vector<const promise*> repeated_appends(const checked_run& run, replica_id replica, instant until) {
   std::vector<const promise*> found;
   for (std::int64_t length = 0; const auto& given : run.logs.promises[replica.value]) {
-    if (given.append && given.proof->sent <= until && run.tree.span_of(*given.append)->prev < length)
+    if (given.append && given.proof->sent <= until && run.tree.span_of(*given.append).value().prev < length)
       found.push_back(&given);
     length = given.entry.index;
   }
