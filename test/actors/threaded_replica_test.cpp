@@ -81,6 +81,8 @@ class threaded_group {
     return trace::read(format(trace::header{}) + lines).records;
   }
 
+  std::uint64_t take_trace_id() { return recorder_.next_id(); }
+
   /// The fatal errors that replicas have reported.
   std::vector<std::string> fatal_errors() {
     const std::lock_guard lock(mutex_);
@@ -239,6 +241,15 @@ TEST_CASE("threaded replicas: shut down safely under load") {
   for (int i = 0; i < 300; ++i)
     group.send_request(put_message(leader, fmt::format("{}", i), fmt::format("k{}", i), "v"));
   group.next_reply();
+}
+
+TEST_CASE("threaded replicas: timers that outlive the actors do not use the recorder") {
+  threaded_group group;
+  group.await_leader();
+  group.stop_and_read_trace();
+  const auto id = group.take_trace_id();
+  std::this_thread::sleep_for(1s); // longer than any election timeout
+  CHECK(group.take_trace_id() == id + 1);
 }
 
 TEST_CASE("threaded replicas: failure to start a thread throws instead of hanging") {
