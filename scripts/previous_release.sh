@@ -1,9 +1,9 @@
 # The release from which scripts/upgrade and scripts/kubernetes upgrade. Sourced after build.sh.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-old_release=0.5.0
-old_commit=5c531b43d0df465fe5d9c0901f4d4e26d35f509a
-old_cluster_version=5
+old_release=0.6.0
+old_commit=bb816d6de28cc808bad2b51f487d464544daf5a1
+old_cluster_version=6
 new_cluster_version=$(sed -n 's/.* latest_cluster_version = \([0-9]*\);$/\1/p' "$root/server/cluster/versions.hpp")
 : "${new_cluster_version:?cannot be read from the sources}"
 

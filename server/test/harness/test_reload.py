@@ -113,9 +113,8 @@ def test_a_node_reloads_without_a_leader(cluster):
     assert alone.output().count(RELOAD) == 1
 
 
-def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster, old_release):
+def test_a_node_starts_on_a_fragmenting_log_of_the_previous_release(cluster, old_release):
     node, keys = leave_fragmenting_log(cluster, "ulimit", old_release)
-    assert node.start(may_exit=True).await_exit() != 0
     node.programs = cluster.programs
     node.start()
     assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys

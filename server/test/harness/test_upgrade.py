@@ -261,7 +261,7 @@ def fill(node, prefix):
     return node.call("DBSIZE")
 
 
-def test_a_full_group_holds_more_once_the_version_has_risen(cluster, upgrade):
+def test_a_full_group_holds_the_same_keys_throughout_its_upgrade(cluster, upgrade):
     def used_memory():
         cluster.compare_checksums(group[0])
         [used] = {int(node.info("used_memory")) for node in group}
@@ -285,13 +285,12 @@ def test_a_full_group_holds_more_once_the_version_has_risen(cluster, upgrade):
     last.stop()
     start_new(last)
     last.await_info("raft_cluster_version", upgrade.new_version)
-    assert int(last.info("used_memory")) < 0.9 * full
-    more_keys, full = fill(last, "new"), int(last.info("used_memory"))
-    assert more_keys > 1.1 * keys
+    assert int(last.info("used_memory")) == full
+    assert fill(last, "new") == keys
     assert firsts[0].snapshot_index() < before_rise
     firsts[0].kill()
     start_new(firsts[0])
-    assert (firsts[0].call("DBSIZE"), used_memory()) == (more_keys, full)
+    assert (firsts[0].call("DBSIZE"), used_memory()) == (keys, full)
 
 
 def test_a_scan_continues_on_any_node_of_a_mixed_group(upgrade):
