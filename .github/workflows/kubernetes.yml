@@ -1,4 +1,4 @@
-# Runs scripts/kubernetes on kind. This workflow has never run; docs/kubernetes.md says on what the script has.
+# Runs server/scripts/kubernetes on kind. This workflow has never run; server/docs/kubernetes.md says on what the script has.
 name: kubernetes
 on:
   schedule: [{cron: "47 3 * * 6"}]
@@ -17,11 +17,11 @@ jobs:
       TROUPE_POWER_ON: docker start
     steps:
       - uses: actions/checkout@v4
-      - run: git archive HEAD | docker build --tag "$TROUPE_IMAGE" --file deploy/Containerfile -
+      - run: git archive HEAD | docker build --tag "$TROUPE_IMAGE" --file server/deploy/Containerfile -
       - name: Build the image of the previous release
         run: |
-          root=$PWD && . scripts/previous_release.sh && extract_old_release /tmp/old
-          docker build --tag "$TROUPE_OLD_IMAGE" --file /tmp/old/deploy/Containerfile /tmp/old
+          root=$PWD && . server/scripts/previous_release.sh && extract_old_release /tmp/old
+          docker build --tag "$TROUPE_OLD_IMAGE" --file /tmp/old/server/deploy/Containerfile /tmp/old
       - name: Start Kubernetes
         run: |
           kind create cluster --wait 5m --config - <<END
@@ -37,4 +37,4 @@ jobs:
           address=$(docker inspect --format '{{.NetworkSettings.Networks.kind.IPAddress}}' s3)
           printf 'RCLONE_CONFIG_S3_%s\n' TYPE=s3 PROVIDER=SeaweedFS "ENDPOINT=http://$address:8333" \
             ACCESS_KEY_ID=key SECRET_ACCESS_KEY=secret >"$TROUPE_RCLONE_ENV"
-      - run: scripts/kubernetes
+      - run: server/scripts/kubernetes

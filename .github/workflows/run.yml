@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 350
     container:
       image: debian:${{ inputs.debian }}
-      options: --privileged # scripts/faults creates network namespaces and mounts
+      options: --privileged # server/scripts/faults creates network namespaces and mounts
     env:
       CXX: ${{ inputs.compiler }}
       CCACHE_DIR: /tmp/ccache

@@ -19,20 +19,20 @@ jobs:
           - scripts/run chaos --runs 20000 --jobs 2 --durable
           - scripts/run chaos --runs 20000 --jobs 2 --server
           - scripts/run chaos --runs 10000 --jobs 2 --server --shards 3
-          - scripts/faults 1200
-          - TROUPE_READ_CONSISTENCY=lease scripts/faults 600
-          - scripts/faults --limits 600
-          - scripts/faults --shards 600 5461
-          - scripts/faults --lose-shard 30
+          - server/scripts/faults 1200
+          - TROUPE_READ_CONSISTENCY=lease server/scripts/faults 600
+          - server/scripts/faults --limits 600
+          - server/scripts/faults --shards 600 5461
+          - server/scripts/faults --lose-shard 30
           # A control group of version 2 can limit its children only if it has no processes of its own.
           - >-
             mkdir /sys/fs/cgroup/init && xargs -n 1 </sys/fs/cgroup/cgroup.procs >/sys/fs/cgroup/init/cgroup.procs || true;
-            TROUPE_CGROUP=/sys/fs/cgroup scripts/survival all
-          - TROUPE_JOBS=1 scripts/survival --node-size 1280 'ulimit/*'
-          - scripts/job-queues --rate 25 sidekiq celery rq bullmq
-          - scripts/job-queues --through sentinel --kills 0 --pauses 0 --transfers 15 --restarts 15
-          - scripts/harness --marked # includes the tests of scripts/upgrade
-          - scripts/bench speed --rounds 1 --seconds 0.2
+            TROUPE_CGROUP=/sys/fs/cgroup server/scripts/survival all
+          - TROUPE_JOBS=1 server/scripts/survival --node-size 1280 'ulimit/*'
+          - server/scripts/job-queues --rate 25 sidekiq celery rq bullmq
+          - server/scripts/job-queues --through sentinel --kills 0 --pauses 0 --transfers 15 --restarts 15
+          - server/scripts/harness --marked # includes the tests of server/scripts/upgrade
+          - server/scripts/bench speed --rounds 1 --seconds 0.2
           - scripts/package
           - scripts/package --arm64 --try
     uses: ./.github/workflows/run.yml

@@ -1,5 +1,5 @@
 #pragma once
-// Marks the directory of a node that has lost data and waits for a new id (docs/design/membership.md).
+// Marks the directory of a node that has lost data and waits for a new id (server/docs/design/membership.md).
 
 #include "actors/disk/disk_log.hpp"
 #include "actors/disk/metadata_file.hpp"

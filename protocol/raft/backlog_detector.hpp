@@ -1,5 +1,5 @@
 #pragma once
-// Decides when a leader commits too slowly, although its followers respond. See docs/design/links.md.
+// Decides when a leader commits too slowly, although its followers respond. See server/docs/design/links.md.
 
 #include "protocol/types.hpp"
 

@@ -32,7 +32,7 @@ struct server_hooks {
   // ---- called by the peer network actor
 
   /// The node has lost data that it acknowledged. No further Raft message reaches it. The host must record
-  /// this durably, stop the node and rejoin (docs/design/membership.md).
+  /// this durably, stop the node and rejoin (server/docs/design/membership.md).
   /// @param member  the id under which the cluster knows this node
   std::function<void(replica_id member, const std::string& evidence)> on_data_loss = nullptr;
 

@@ -61,7 +61,7 @@ std::string describe_subcommands(const CLI::App& app) {
   return text;
 }
 
-/// Regenerates the part `subcommands` of docs/reference/admin.md. Throws usage_error.
+/// Regenerates the part `subcommands` of server/docs/reference/admin.md. Throws usage_error.
 std::string fill_admin_reference(const CLI::App& app, std::string_view page) {
   return common::reference::fill_page(page, [&app](const std::string& name) {
     if (name != "subcommands")
@@ -80,7 +80,7 @@ int run_admin(int argc, char** argv) {
   add_recover_command(app, status);
   add_import_commands(app, status);
   add_certificates_command(app, status);
-  if (argc == 3 && std::string_view(argv[1]) == "--fill-reference") { // for scripts/reference
+  if (argc == 3 && std::string_view(argv[1]) == "--fill-reference") { // for server/scripts/reference
     fmt::print("{}", fill_admin_reference(app, app::read_file(argv[2])));
     return 0;
   }

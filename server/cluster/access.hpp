@@ -1,4 +1,4 @@
-// How requests name their ACL user, and report a denial. See docs/design/clients.md.
+// How requests name their ACL user, and report a denial. See server/docs/design/clients.md.
 #pragma once
 
 #include <cstdint>

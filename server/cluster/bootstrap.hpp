@@ -1,7 +1,7 @@
 #pragma once
 // How a node with an empty directory gets its id from `--initial-cluster`: it founds the cluster together
-// with all listed members, or joins the cluster that exists. docs/design/membership.md has the rules and the
-// safety argument.
+// with all listed members, or joins the cluster that exists. server/docs/design/membership.md has the rules
+// and the safety argument.
 
 #include "protocol/raft/step.hpp"
 #include "server/cluster/bootstrap_messages.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // What a node with an empty directory asks the nodes in `--initial-cluster`, and their answers
-// (docs/design/membership.md).
+// (server/docs/design/membership.md).
 
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"

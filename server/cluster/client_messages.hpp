@@ -1,6 +1,6 @@
 #pragma once
 // Messages between the client network actors of two nodes, which make a cluster look like one server
-// (docs/design/clients.md). They bypass the log, and may be lost.
+// (server/docs/design/clients.md). They bypass the log, and may be lost.
 
 #include "protocol/fields.hpp"
 #include "server/cluster/access.hpp"

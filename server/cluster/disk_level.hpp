@@ -1,6 +1,6 @@
 #pragma once
 
-// How short of disk space a node or a cluster is. See docs/design/exhaustion.md.
+// How short of disk space a node or a cluster is. See server/docs/design/exhaustion.md.
 
 #include <cstddef>
 #include <cstdint>
@@ -29,7 +29,8 @@ constexpr std::string_view no_space_error(disk_level level) {
          "no effect";
 }
 
-/// Consecutive cheap writes of a session share a log entry, up to these limits (docs/design/writes.md).
+/// Consecutive cheap writes of a session share a log entry, up to these limits
+/// (server/docs/design/writes.md).
 inline constexpr std::size_t max_batch_writes = 64;
 inline constexpr std::size_t max_batch_bytes = 64 << 10;
 

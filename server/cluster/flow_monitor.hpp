@@ -1,6 +1,6 @@
 #pragma once
 // Tells a slow connection from a silent one. The real and the simulated links both decide with these classes.
-// See docs/design/links.md.
+// See server/docs/design/links.md.
 
 #include "protocol/fields.hpp"
 #include "protocol/messages.hpp"

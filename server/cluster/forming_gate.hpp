@@ -6,7 +6,8 @@
 namespace troupe::cluster {
 
 /// Keeps a node from accepting writes while its cluster has a single voter and still waits for the nodes in
-/// `--initial-cluster` (docs/design/membership.md). The default, for a node without a list, is always open.
+/// `--initial-cluster` (server/docs/design/membership.md). The default, for a node without a list, is always
+/// open.
 struct forming_gate {
   std::size_t listed_members = 0; ///< the length of `--initial-cluster`
   /// This node was restored from a backup, and its cluster has not had a second voter yet.

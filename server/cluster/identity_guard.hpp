@@ -1,7 +1,7 @@
 #pragma once
-// Decides which process may use a member's identity (docs/design/identity.md). A copy of a data directory has
-// the same cluster name and id as its original, so only the random incarnation of each process tells them
-// apart.
+// Decides which process may use a member's identity (server/docs/design/identity.md). A copy of a data
+// directory has the same cluster name and id as its original, so only the random incarnation of each process
+// tells them apart.
 
 #include "protocol/types.hpp"
 

@@ -104,7 +104,7 @@ struct change_settings {
   TROUPE_CODED_FIELDS("change_settings", 5, settings, only_if_unset, origin);
 };
 
-/// Ends held pops (docs/design/clients.md). It replies OK, also if some have already ended.
+/// Ends held pops (server/docs/design/clients.md). It replies OK, also if some have already ended.
 struct settle_pops {
   static constexpr std::size_t max_count = 16'384; ///< of each list, so that the entry stays small
 

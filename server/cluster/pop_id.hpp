@@ -4,7 +4,7 @@
 
 namespace troupe::cluster {
 
-/// Names a pop whose elements the store holds (docs/design/clients.md). A later pop has a higher id.
+/// Names a pop whose elements the store holds (server/docs/design/clients.md). A later pop has a higher id.
 using pop_id = std::uint64_t;
 
 } // namespace troupe::cluster

@@ -1,4 +1,4 @@
-// What the log carries instead of a script. See docs/design/scripts.md.
+// What the log carries instead of a script. See server/docs/design/scripts.md.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 // The version gates: the cluster version from which each change takes effect. A new command is gated by
-// `since` in its row of the command table instead. See docs/internals/formats.md#the-cluster-version.
+// `since` in its row of the command table instead. See server/docs/internals/formats.md#the-cluster-version.
 
 #include <cstdint>
 

@@ -1,6 +1,6 @@
 #pragma once
-// How a node with a data directory starts (docs/design/membership.md). troupe-server and the simulator both
-// run this state machine, and supply its files, its time and its messages.
+// How a node with a data directory starts (server/docs/design/membership.md). troupe-server and the simulator
+// both run this state machine, and supply its files, its time and its messages.
 //
 //   directory        without a list           with --initial-cluster
 //   empty            creates a lone node      bootstraps: founds or joins the cluster
@@ -29,7 +29,7 @@ struct member_removed : start_refused {
   using start_refused::start_refused;
 };
 
-/// Another process is running with the identity that the directory holds (docs/design/identity.md).
+/// Another process is running with the identity that the directory holds (server/docs/design/identity.md).
 struct original_found : start_refused {
   /// @param address  of the other process; may be empty
   explicit original_found(const std::string& directory, const std::string& address = {});

@@ -1,5 +1,5 @@
 #pragma once
-// One node's view of log time, and the rules that tie log time to Unix time (docs/design/keyspace.md).
+// One node's view of log time, and the rules that tie log time to Unix time (server/docs/design/keyspace.md).
 
 #include "protocol/types.hpp"
 #include "server/cluster/messages.hpp"

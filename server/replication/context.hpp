@@ -97,7 +97,7 @@ class context {
   log_index commit; ///< the last index that Raft has sent, as an entry or in a snapshot
   /// True from the start until `has_session`, or until this node learns of its removal. Meanwhile the node
   /// may be applying what has crashed it, so it does nothing else that needs memory
-  /// (docs/design/exhaustion.md).
+  /// (server/docs/design/exhaustion.md).
   bool is_catching_up = true;
   cluster::forming_gate gate;
   duration timeout_extension{0};

@@ -1,6 +1,6 @@
 #pragma once
 // The leader's side of a write: it admits the writes of all nodes, and proposes them to Raft. Scripts and
-// expensive writes wait for their trial: see docs/design/scripts.md.
+// expensive writes wait for their trial: see server/docs/design/scripts.md.
 // Writes also wait while the disks need a snapshot first, or the writes in flight may fill the memory.
 
 #include "server/replication/admission_filter.hpp"

@@ -9,7 +9,7 @@
 namespace troupe::replication {
 
 /// Decides when a node's waiting requests time out. They keep waiting while there are signs that their turn
-/// will come (docs/design/links.md).
+/// will come (server/docs/design/links.md).
 class request_timer {
  public:
   /// How many request timeouts a large write may take in addition to the first.

@@ -1,6 +1,6 @@
 #pragma once
-// Drives the cluster clock (docs/design/keyspace.md), and decides when the log needs an entry so that a key
-// can expire.
+// Drives the cluster clock (server/docs/design/keyspace.md), and decides when the log needs an entry so that
+// a key can expire.
 
 #include "server/replication/cluster_clock.hpp"
 #include "server/replication/proposer.hpp"

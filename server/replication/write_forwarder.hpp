@@ -1,6 +1,6 @@
 #pragma once
 // The origin's side of forwarding: opens this node's session, and sends its writes to the leader until they
-// are applied (docs/design/writes.md).
+// are applied (server/docs/design/writes.md).
 
 #include "server/replication/proposer.hpp"
 

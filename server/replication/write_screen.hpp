@@ -1,6 +1,6 @@
 #pragma once
 // How the leader's proposer asks whether a write fits on the disks and into memory. See
-// docs/design/exhaustion.md.
+// server/docs/design/exhaustion.md.
 
 #include "protocol/raft/entry_data.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 // Client ids, which are unique across the nodes of a cluster and across their restarts
-// (docs/design/clients.md).
+// (server/docs/design/clients.md).
 
 #include "protocol/types.hpp"
 

@@ -68,7 +68,7 @@ class frontend {
   };
 
   /// The reply to PUBLISH or SPUBLISH. The store does not know the subscribers, so the client's node writes
-  /// it (docs/design/clients.md).
+  /// it (server/docs/design/clients.md).
   struct receiver_count {
     store::reply_position command;
     std::size_t receivers = 0;

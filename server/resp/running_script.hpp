@@ -1,6 +1,6 @@
 #pragma once
 // The router cannot receive messages while it runs a script. It shares this object with the two network
-// actors, so that they can report the script and kill it. See docs/design/scripts.md.
+// actors, so that they can report the script and kill it. See server/docs/design/scripts.md.
 
 #include "server/cluster/messages.hpp"
 #include "server/store/execution/authorization.hpp"

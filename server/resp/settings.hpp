@@ -121,7 +121,7 @@ enum class parameter_kind : unsigned char {
 };
 
 /// A row of the table in settings.cpp. CONFIG, the parameter's option and variable, --help and
-/// docs/reference/settings.md all follow from it.
+/// server/docs/reference/settings.md all follow from it.
 struct parameter {
   std::string_view name;
   parameter_kind kind;

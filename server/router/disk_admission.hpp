@@ -1,14 +1,14 @@
 #pragma once
 
-// Decides on the leader which writes fit on the disks. See docs/design/exhaustion.md.
+// Decides on the leader which writes fit on the disks. See server/docs/design/exhaustion.md.
 
 #include "server/router/monitoring/disk_monitor.hpp"
 
 namespace troupe::router {
 
 /// Keeps the room for the next snapshot on a majority, so that the log can always be compacted
-/// (docs/design/exhaustion.md). Only deletions and the cluster's own entries may use the margin above that
-/// room. When the margin runs out, they wait for the snapshot.
+/// (server/docs/design/exhaustion.md). Only deletions and the cluster's own entries may use the margin above
+/// that room. When the margin runs out, they wait for the snapshot.
 ///
 /// A write has a sequence number by now, so a refused one is replaced with its error. Most are refused before
 /// they get one, by their own node.

@@ -39,7 +39,7 @@ void core::handle(const next_step&) {
 }
 
 /// Executes the waiting scripts and expensive writes on the state at the end of the log, reverts them, and
-/// proposes their effects (docs/design/scripts.md).
+/// proposes their effects (server/docs/design/scripts.md).
 void core::run_trials() {
   const auto started_at = context_.now();
   const auto time = std::max(replication_.time.log_time(), state_.cluster().time());

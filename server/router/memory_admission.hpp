@@ -1,6 +1,6 @@
 #pragma once
 
-// Decides on the leader which writes fit into memory. See docs/design/exhaustion.md.
+// Decides on the leader which writes fit into memory. See server/docs/design/exhaustion.md.
 
 #include "server/replication/write_screen.hpp"
 #include "server/router/monitoring/cluster_monitor.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-// Delays the committed entries that would exhaust this node's memory. See docs/design/exhaustion.md.
+// Delays the committed entries that would exhaust this node's memory. See server/docs/design/exhaustion.md.
 
 #include "server/router/clients/client_service.hpp"
 #include "server/router/snapshot_scheduler.hpp"

@@ -1,7 +1,7 @@
 #pragma once
-// The procedures of docs/operating/recover.md that create a new cluster, with the code of troupe-admin: "A
-// majority is lost" and "An entry crashes every node". They work on copies of the directories, taken in the
-// middle of a chaos run, so the run itself goes on undisturbed.
+// The procedures of server/docs/operating/recover.md that create a new cluster, with the code of
+// troupe-admin: "A majority is lost" and "An entry crashes every node". They work on copies of the
+// directories, taken in the middle of a chaos run, so the run itself goes on undisturbed.
 //
 // The procedures may lose the writes that had reached no survivor, or that the operator leaves out. They may
 // keep writes that were never committed. Nothing else may differ.

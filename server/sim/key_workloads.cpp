@@ -304,7 +304,7 @@ task run_watch(conversation self) {
 // ---- time
 
 task probe_service(workload_context& context, std::set<replica_id> faulty, random_source rng) {
-  // Log time may lag by a few seconds (docs/design/keyspace.md), plus commits that may be slow.
+  // Log time may lag by a few seconds (server/docs/design/keyspace.md), plus commits that may be slow.
   constexpr auto max_correction_time = 30s;
   constexpr std::int64_t tolerance_s = 2, ttl_s = 600;
   auto& cluster = context.cluster;

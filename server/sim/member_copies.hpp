@@ -1,5 +1,6 @@
 #pragma once
-// The fault `copy`: servers start from copies of running members' directories (docs/design/identity.md).
+// The fault `copy`: servers start from copies of running members' directories
+// (server/docs/design/identity.md).
 
 #include "server/sim/redis_client.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"

@@ -190,8 +190,8 @@ class server_cluster : public virtual_cluster {
 
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   bool on_fatal(virtual_node& node, const std::string& reason) override;
-  /// Called before a node opens its log. Checks the invariants of docs/design/membership.md, and tells the
-  /// checkers the id.
+  /// Called before a node opens its log. Checks the invariants of server/docs/design/membership.md, and tells
+  /// the checkers the id.
   void on_serving(virtual_node& node, const disk::log_identity& identity);
   void check_restored_gate();
   machine& machine_of(replica_id id, call_name call = {}) { return machines_[find(id, call).id.value]; }

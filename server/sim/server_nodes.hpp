@@ -26,8 +26,8 @@ class server_nodes final : public node_driver {
   void on_faults_changed(bool is_any_active) override {
     quiet_since_ = is_any_active ? never : cluster_.now();
   }
-  /// A rollback is detected only if the leader survives (docs/design/membership.md), and unlisted members
-  /// prevent a second founding only if they connect in time (docs/design/membership.md).
+  /// A rollback is detected only if the leader survives (server/docs/design/membership.md), and unlisted
+  /// members prevent a second founding only if they connect in time (server/docs/design/membership.md).
   bool accepts_faults() const override { return !needs_quiet_; }
   /// Whether all faults have been injected and repaired, and every node is a voter.
   bool is_restored() const;

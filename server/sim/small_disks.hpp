@@ -1,5 +1,5 @@
 #pragma once
-// Checks that deleting data always helps when the disks are full (docs/design/exhaustion.md).
+// Checks that deleting data always helps when the disks are full (server/docs/design/exhaustion.md).
 
 #include "server/sim/server_cluster.hpp"
 

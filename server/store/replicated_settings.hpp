@@ -1,5 +1,5 @@
 #pragma once
-// The cluster-wide settings. See docs/design/clients.md.
+// The cluster-wide settings. See server/docs/design/clients.md.
 
 #include "server/cluster/setting.hpp"
 #include "server/store/limits/meter.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-// Decides, from a write's arguments alone, how it may reach the log. See docs/design/scripts.md.
+// Decides, from a write's arguments alone, how it may reach the log. See server/docs/design/scripts.md.
 
 #include "server/cluster/log_payload.hpp"
 

@@ -34,7 +34,7 @@ add_dependencies(leaking_server troupe-server)
 add_library(sync_logger MODULE app/sync_logger.cpp)
 
 add_test(NAME "the generated pages in docs/reference are up to date"
-  COMMAND ${CMAKE_COMMAND} -E env TROUPE_BIN=$<TARGET_FILE_DIR:troupe-server> ${PROJECT_SOURCE_DIR}/scripts/reference --check)
+  COMMAND ${CMAKE_COMMAND} -E env TROUPE_BIN=$<TARGET_FILE_DIR:troupe-server> ${PROJECT_SOURCE_DIR}/server/scripts/reference --check)
 
 set(small_volumes "small volumes: deleting data brings writes back")
 add_test(NAME "${small_volumes}" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/app/small_volumes.sh $<TARGET_FILE:troupe-server>)

@@ -25,7 +25,7 @@ interface Sample {
   value: [number, string];
 }
 
-const dashboard: Dashboard = JSON.parse(readFileSync("../../deploy/grafana/troupe.json", "utf8"));
+const dashboard: Dashboard = JSON.parse(readFileSync("../../server/deploy/grafana/troupe.json", "utf8"));
 const targets = dashboard.panels.flatMap((panel) => [panel, ...(panel.panels ?? [])]).flatMap(({ title, targets }) => (targets ?? []).map((target) => ({ title, ...target })));
 const directory = mkdtempSync(join(tmpdir(), "troupe-prometheus-"));
 let cluster: Cluster;
@@ -82,7 +82,7 @@ before(async () => {
   address = `127.0.0.1:${(await freePorts(1))[0]}`;
   const config = {
     global: { scrape_interval: "1s", evaluation_interval: "1s" },
-    rule_files: [resolve("../../deploy/prometheus/alerts.yaml")],
+    rule_files: [resolve("../../server/deploy/prometheus/alerts.yaml")],
     scrape_configs: [job("troupe", cluster), job("troupe-shards", shards)],
   };
   writeFileSync(join(directory, "config.yaml"), JSON.stringify(config));

@@ -1,4 +1,4 @@
-// `troupe-admin import` and `compare`. See docs/operating/migrate.md.
+// `troupe-admin import` and `compare`. See server/docs/operating/migrate.md.
 
 #include "app/command_line.hpp"
 #include "server/admin/import/checks.hpp"

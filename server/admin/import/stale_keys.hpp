@@ -1,6 +1,6 @@
 #pragma once
 // Finds the keys for which replaying the source's commands on the target was not enough. See
-// docs/design/keyspace.md.
+// server/docs/design/keyspace.md.
 
 #include "server/admin/import/command_keys.hpp"
 #include "server/admin/import/expiry_table.hpp"

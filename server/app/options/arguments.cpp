@@ -487,7 +487,9 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   add_startup_options(app, args, raw);
   const auto parameters = add_parameter_options(app);
   std::string reference_page;
-  app.add_option("--fill-reference", reference_page)->group("")->configurable(false); // for scripts/reference
+  app.add_option("--fill-reference", reference_page)
+      ->group("")
+      ->configurable(false); // for server/scripts/reference
   app.get_help_ptr()->each([&app](const std::string&) { show_companions(app); });
   explain_unknown_arguments(app);
   ignore_service_links(app);

@@ -1,5 +1,6 @@
 #pragma once
-// Generates the tables in docs/reference from the options and the command table. See scripts/reference.
+// Generates the tables in docs/reference from the options and the command table. See
+// server/scripts/reference.
 
 #include "app/command_line.hpp"
 

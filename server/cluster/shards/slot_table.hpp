@@ -1,5 +1,5 @@
 #pragma once
-// Hash slots, and which shard owns each. See docs/design/shards.md.
+// Hash slots, and which shard owns each. See server/docs/design/shards.md.
 
 #include "protocol/fields.hpp"
 

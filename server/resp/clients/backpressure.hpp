@@ -1,6 +1,6 @@
 #pragma once
 // Slows the clients down before their memory reaches a limit at which they are disconnected
-// (docs/design/exhaustion.md).
+// (server/docs/design/exhaustion.md).
 
 #include "server/resp/clients/client_list.hpp"
 

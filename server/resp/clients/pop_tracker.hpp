@@ -1,7 +1,7 @@
 #pragma once
 // Follows the reply to each held pop until its client confirms it: with its next command, by closing the
 // connection, or by staying connected for a second. The elements return if the client leaves before the reply
-// is written, or if the node closes the connection first. See docs/design/clients.md.
+// is written, or if the node closes the connection first. See server/docs/design/clients.md.
 
 #include "server/resp/connection/connection.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Keeps reading from clients that do not read their replies yet (docs/design/exhaustion.md).
+// Keeps reading from clients that do not read their replies yet (server/docs/design/exhaustion.md).
 
 #include "server/resp/clients/client_list.hpp"
 

@@ -25,7 +25,7 @@ void reject_join(local_context& ctx) {
 }
 
 /// A summary that begins with "Not supported" puts a row among the refused ones in
-/// docs/reference/commands.md.
+/// server/docs/reference/commands.md.
 constexpr std::string_view replication_summary = "Not supported: Troupe replicates with Raft.";
 
 using enum store::command_flag;

@@ -1,5 +1,5 @@
 #pragma once
-// All access checks of a connection. See docs/design/clients.md.
+// All access checks of a connection. See server/docs/design/clients.md.
 
 #include "server/resp/dispatch/context.hpp"
 

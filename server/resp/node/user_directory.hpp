@@ -1,6 +1,7 @@
 #pragma once
-// This node's copy of the ACL users (docs/design/clients.md). It may lag. The store checks its own commands
-// again, and other decisions that must not be stale wait for a read barrier, after which the copy is current.
+// This node's copy of the ACL users (server/docs/design/clients.md). It may lag. The store checks its own
+// commands again, and other decisions that must not be stale wait for a read barrier, after which the copy is
+// current.
 
 #include "server/store/acl/user_table.hpp"
 

@@ -1,7 +1,7 @@
 #pragma once
-// The clients of the other nodes (docs/design/clients.md). Subscriber counts are copied to all peers, so that
-// PUBLISH needs no round trip. CLIENT LIST and similar commands query the peers. A peer that stops responding
-// is left out of both until it responds again.
+// The clients of the other nodes (server/docs/design/clients.md). Subscriber counts are copied to all peers,
+// so that PUBLISH needs no round trip. CLIENT LIST and similar commands query the peers. A peer that stops
+// responding is left out of both until it responds again.
 
 #include "server/resp/peers/subscriber_feed.hpp"
 #include "server/resp/pubsub/pubsub.hpp"

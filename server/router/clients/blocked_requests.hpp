@@ -1,6 +1,6 @@
 #pragma once
 // The requests that wait in BLPOP, XREAD and similar commands (compare blocked.c in Redis; see
-// docs/design/clients.md).
+// server/docs/design/clients.md).
 
 #include "server/replication/requester.hpp"
 #include "server/router/clients/response_builder.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-// Returns the held pops that no front end will settle (docs/design/clients.md): those whose reply this node
-// cannot produce, and on the leader those of a silent member.
+// Returns the held pops that no front end will settle (server/docs/design/clients.md): those whose reply this
+// node cannot produce, and on the leader those of a silent member.
 
 #include "server/replication/write_forwarder.hpp"
 #include "server/router/context.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // The replies to commands for a slot that is being handed over. Until the move has ended, nobody knows where
-// the client should go (docs/design/shards.md).
+// the client should go (server/docs/design/shards.md).
 
 #include "server/router/clients/response_builder.hpp"
 #include "server/store/keyspace.hpp"

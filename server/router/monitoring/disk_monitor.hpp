@@ -1,6 +1,6 @@
 #pragma once
 
-// Monitors the disk space of this node and of the cluster. See docs/design/exhaustion.md.
+// Monitors the disk space of this node and of the cluster. See server/docs/design/exhaustion.md.
 
 #include "server/cluster/disk_level.hpp"
 #include "server/replication/write_screen.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // All that a router does because its cluster is a shard, except for the requests of clients that have keys.
-// See docs/design/shards.md.
+// See server/docs/design/shards.md.
 
 #include "server/router/shards/move_source.hpp"
 #include "server/router/shards/move_target.hpp"

@@ -1,6 +1,7 @@
 #pragma once
 // The loss of a whole shard in a chaos run, and the operator who follows "Replace a lost shard" in
-// docs/shards.md. The directories survive, so the usual checkers apply: no acknowledged write may be lost.
+// server/docs/shards.md. The directories survive, so the usual checkers apply: no acknowledged write may be
+// lost.
 
 #include "server/sim/shards/shard_workloads.hpp"
 

@@ -189,7 +189,8 @@ void read_new(const stream& stream_value, consumer_group& group, const read_opti
 }
 
 /// Whether a blocking read that finds nothing is worth a write, to create its consumer or to show that it
-/// is alive. Idle workers poll often, and must not cost a log entry each time (docs/design/clients.md).
+/// is alive. Idle workers poll often, and must not cost a log entry each time
+/// (server/docs/design/clients.md).
 bool needs_touch(const consumer_group& group, std::string_view name, wall_time now) {
   constexpr std::int64_t seen_time_resolution_ms = 10'000;
   const auto* const consumer = group.consumers().find(compact_string(name));

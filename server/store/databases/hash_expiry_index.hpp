@@ -1,5 +1,5 @@
 #pragma once
-// Orders the hashes of a database that have field TTLs. See docs/design/keyspace.md.
+// Orders the hashes of a database that have field TTLs. See server/docs/design/keyspace.md.
 
 #include "server/store/databases/lazy_free.hpp"
 

@@ -1,5 +1,6 @@
 #pragma once
-// The elements that have been popped, but may not have reached their client; see docs/design/clients.md.
+// The elements that have been popped, but may not have reached their client; see
+// server/docs/design/clients.md.
 
 #include "server/cluster/pop_id.hpp"
 #include "server/store/databases/item.hpp"

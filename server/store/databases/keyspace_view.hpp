@@ -1,6 +1,6 @@
 #pragma once
 
-// The keys as of one moment, for a snapshot, a checksum or an export. See docs/design/exhaustion.md.
+// The keys as of one moment, for a snapshot, a checksum or an export. See server/docs/design/exhaustion.md.
 
 #include "server/store/databases/database.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 // Converts between log time (the timestamps of log entries), which the keyspace stores, and Unix time, which
-// clients send and receive. See docs/design/keyspace.md.
+// clients send and receive. See server/docs/design/keyspace.md.
 
 #include "protocol/types.hpp"
 #include "server/store/types/member_format.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // The one place that decides whether an operation may run, against the users at its position in the log. See
-// docs/design/clients.md.
+// server/docs/design/clients.md.
 
 #include "server/cluster/log_payload.hpp"
 #include "server/store/acl/user_table.hpp"

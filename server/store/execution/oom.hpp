@@ -1,6 +1,6 @@
 #pragma once
 // Enforces `maxmemory`. Every verdict depends only on the replicated state. See
-// docs/design/exhaustion.md.
+// server/docs/design/exhaustion.md.
 
 #include "server/store/execution/savepoint.hpp"
 

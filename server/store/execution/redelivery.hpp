@@ -1,6 +1,6 @@
 #pragma once
 // The store's part of `redeliver-pops`: it holds what a pop removes, until a log entry confirms the delivery
-// or returns the elements. See docs/design/clients.md.
+// or returns the elements. See server/docs/design/clients.md.
 
 #include "server/cluster/log_payload.hpp"
 #include "server/cluster/versions.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-// The cluster-wide limits on memory and time. See docs/design/scripts.md.
+// The cluster-wide limits on memory and time. See server/docs/design/scripts.md.
 
 #include <cstdint>
 #include <string>
@@ -24,8 +24,8 @@ struct apply_limits {
 };
 
 /// The defaults for nodes that may each use `node_bytes` of memory. They follow the sizing rule of
-/// docs/operating/scale.md, and have positive floors. They are part of the log's semantics, so changing them
-/// requires a new cluster version.
+/// server/docs/operating/scale.md, and have positive floors. They are part of the log's semantics, so
+/// changing them requires a new cluster version.
 apply_limits default_limits_for(std::uint64_t node_bytes);
 
 /// A limit, its name in CONFIG and TROUPE LIMITS, and its range.

@@ -1,6 +1,6 @@
 #pragma once
 
-// How close this process is to the memory limit that would end it. See docs/design/exhaustion.md.
+// How close this process is to the memory limit that would end it. See server/docs/design/exhaustion.md.
 
 #include <cstdint>
 #include <string_view>

@@ -1,6 +1,6 @@
 #pragma once
 
-// Measures the memory and time that one request really uses. See docs/design/scripts.md.
+// Measures the memory and time that one request really uses. See server/docs/design/scripts.md.
 
 #include "server/store/limits/limits.hpp"
 #include "server/store/limits/memory_budget.hpp"

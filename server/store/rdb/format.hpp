@@ -1,5 +1,5 @@
 #pragma once
-// Redis's RDB format, which dump files and the payloads of DUMP share. See docs/design/keyspace.md.
+// Redis's RDB format, which dump files and the payloads of DUMP share. See server/docs/design/keyspace.md.
 
 #include <cstdint>
 #include <optional>

@@ -1,6 +1,6 @@
 #pragma once
 // Records the effects of scripts on the leader, and applies them on every node. See
-// docs/design/scripts.md.
+// server/docs/design/scripts.md.
 
 #include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"

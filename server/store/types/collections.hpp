@@ -8,7 +8,7 @@
 //
 // Hashes, sets and sorted sets start as a listpack. One that outgrows it converts to trees, and never
 // converts back. `scan_index` returns the hash-ordered tree, or null while the collection is packed;
-// `packed_elements` returns the listpack, or null afterwards. See docs/design/keyspace.md.
+// `packed_elements` returns the listpack, or null afterwards. See server/docs/design/keyspace.md.
 
 #include "server/store/types/hash.hpp"
 #include "server/store/types/list.hpp"

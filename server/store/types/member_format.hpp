@@ -1,6 +1,7 @@
 #pragma once
 // The parts of a value in snapshots and in the chunks of a slot, with their ranges. The loader and the
-// verifier both parse them here. docs/internals/format_limits.md lists the commands that reach each limit.
+// verifier both parse them here. server/docs/internals/format_limits.md lists the commands that reach each
+// limit.
 
 #include "protocol/snapshot_format.hpp"
 #include "protocol/types.hpp"

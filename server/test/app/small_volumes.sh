@@ -1,5 +1,5 @@
 #!/bin/sh
-# Three real nodes on volumes of 200 MB: whatever fills them, deleting data brings writes back (docs/design/exhaustion.md).
+# Three real nodes on volumes of 200 MB: whatever fills them, deleting data brings writes back (server/docs/design/exhaustion.md).
 #
 #   small_volumes.sh SERVER [EARLIER_SERVER]
 #
@@ -16,8 +16,8 @@ if [ -z "${TROUPE_HAS_NAMESPACE:-}" ]; then
   exit 77
 fi
 ip link set lo up
-# shellcheck source=scripts/nodes.sh
-. "$(dirname "$0")/../../../scripts/nodes.sh"
+# shellcheck source=server/scripts/nodes.sh
+. "$(dirname "$0")/../../../server/scripts/nodes.sh"
 create_work_dir
 trap 'status=$?; kill_all; umount "$work_dir/a" "$work_dir/b" "$work_dir/c"; clean_up $status' EXIT
 

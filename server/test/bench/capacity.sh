@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs three durable nodes with much data: scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]
+# Runs three durable nodes with much data: server/scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]
 #                                          | expiring [COUNT] | transfer [MILLISECONDS]
 #
 #   limit   nodes with maxmemory 1 GB and `ulimit -d` of 2 GB are filled until -OOM, churned for SECONDS (300), and one
@@ -320,5 +320,5 @@ case ${2:-} in
   expiring) run_expiring "${3:-10000000}" ;;
   snapshot) run_snapshot "${3:-4000000}" ;;
   transfer) run_transfer "${3:-200}" ;;
-  *) echo "usage: scripts/bench capacity limit [SECONDS] | keys [COUNT] | expiring [COUNT] | snapshot [COUNT] | transfer [MILLISECONDS]" >&2 && exit 2 ;;
+  *) echo "usage: server/scripts/bench capacity limit [SECONDS] | keys [COUNT] | expiring [COUNT] | snapshot [COUNT] | transfer [MILLISECONDS]" >&2 && exit 2 ;;
 esac

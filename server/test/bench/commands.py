@@ -90,7 +90,7 @@ class Server:
             if writable:
                 unsent = unsent[self.socket.send(unsent):]
             if readable:
-                replies += self.socket.recv(1 << 20) or sys.exit("scripts/bench: a server has closed the connection")
+                replies += self.socket.recv(1 << 20) or sys.exit("server/scripts/bench: a server has closed the connection")
         if error := re.search(rb"\r\n-([A-Z]{3,} [^\r]*)", replies):
             raise ErrorReply(error[1].decode())
         return bytes(replies[2:-len(last_reply)])
@@ -203,7 +203,7 @@ def print_table(results, worst):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="scripts/bench commands", usage="see %(prog)s --help")
+    parser = argparse.ArgumentParser(prog="server/scripts/bench commands", usage="see %(prog)s --help")
     parser.add_argument("servers", nargs=2, type=Server)
     parser.add_argument("pattern", nargs="?", default="")
     for option, default in ("elements", 20000), ("pipeline", 100), ("rounds", 3), ("worst", None):

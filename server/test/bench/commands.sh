@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compares the CPU time of every data command with Valkey's: scripts/bench commands [OPTION...] [PATTERN]
+# Compares the CPU time of every data command with Valkey's: server/scripts/bench commands [OPTION...] [PATTERN]
 #
 # One node and one Valkey sync every write before they reply. Each row runs on small and on large values, in several rounds.
 # Prints a Markdown table of medians, the worst ratio first. Fails if a data command has no row, or a row gets an error.
@@ -11,7 +11,7 @@
 #   --rounds COUNT     default: 3
 #   --worst COUNT      prints only this many rows
 #
-# It finds Valkey as `scripts/bench speed` does. Direct usage: commands.sh TROUPE_SERVER [ARGUMENTS]
+# It finds Valkey as `server/scripts/bench speed` does. Direct usage: commands.sh TROUPE_SERVER [ARGUMENTS]
 set -eu
 server=$1
 shift

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Counts lost writes and stale reads while the leader fails, in Redis and in Troupe: scripts/bench data-loss [SECONDS]
+# Counts lost writes and stale reads while the leader fails, in Redis and in Troupe: server/scripts/bench data-loss [SECONDS]
 #
 #   Redis, default  a primary, two replicas and three sentinels, with appendonly yes and appendfsync everysec
 #   Redis, safest   also appendfsync always, min-replicas-to-write 1, min-replicas-max-lag 1, and WAIT 1 after each write
@@ -17,7 +17,7 @@ server=$1
 seconds=${2:-40}
 warm_up=4 outage=4 recovery=12
 faults=$(((seconds - warm_up) / (outage + recovery)))
-[ $faults -ge 1 ] || { echo "scripts/bench: a fault needs $((warm_up + outage + recovery)) seconds" >&2 && exit 2; }
+[ $faults -ge 1 ] || { echo "server/scripts/bench: a fault needs $((warm_up + outage + recovery)) seconds" >&2 && exit 2; }
 # shellcheck source=server/test/bench/servers.sh
 . "$(dirname "$0")/servers.sh"
 sentinel_port=$((port + 3))

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Counts the user-space instructions of a request beside Valkey, with callgrind: scripts/bench instructions [DIRECTORY]
+# Counts the user-space instructions of a request beside Valkey, with callgrind: server/scripts/bench instructions [DIRECTORY]
 #
 # Each server is one node that syncs a write before it replies. One client uses 1,000 keys with values of 256 bytes.
 # The counts cover all threads. So that they hardly depend on the machine's speed, they leave out the start of a server
 # and the allocator's statistics, which both servers read on a timer, and the data is in /dev/shm, where syncs are quick.
-# DIRECTORY keeps the profiles, for callgrind_annotate. Valkey is found as by `scripts/bench speed`.
+# DIRECTORY keeps the profiles, for callgrind_annotate. Valkey is found as by `server/scripts/bench speed`.
 # Direct usage: instructions.sh TROUPE_SERVER [DIRECTORY]
 set -eu
 server=$1 work_parent=/dev/shm

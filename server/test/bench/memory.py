@@ -56,7 +56,7 @@ class Program:
                 server.call(["DBSIZE"])
                 return server
             time.sleep(0.05)
-        sys.exit(f"scripts/bench: {self.arguments[0]} has ended with status {process.returncode}")
+        sys.exit(f"server/scripts/bench: {self.arguments[0]} has ended with status {process.returncode}")
 
     def measure(self, batches, count):
         """Returns the usage after the writes, and after a restart, with the bytes per key."""
@@ -115,7 +115,7 @@ def sweep(programs):
 
 def main(work_dir, port, troupe, previous, valkey, mode=None, count="1000000", *rest):
     if mode not in (None, "shapes", "sweep") or not count.isdigit() or int(count) == 0 or rest:
-        sys.exit("usage: scripts/bench memory [shapes [COUNT] | sweep]")
+        sys.exit("usage: server/scripts/bench memory [shapes [COUNT] | sweep]")
     releases = [Program(work_dir, port, [program, "--data"], "SAVE") for program in (troupe, previous)]
     if mode != "sweep":
         durable = [valkey, "--save", "", "--appendonly", "yes", "--appendfsync", "always", "--dir"]

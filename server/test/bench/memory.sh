@@ -1,13 +1,13 @@
 #!/bin/sh
-# Measures the memory of a key on one durable node: scripts/bench memory [shapes [COUNT] | sweep]
+# Measures the memory of a key on one durable node: server/scripts/bench memory [shapes [COUNT] | sweep]
 #
 #   shapes  COUNT keys (a million) of six shapes in Troupe, in its previous release and in Valkey: the resident bytes per
 #           key before and after a restart from a snapshot, and the CPU seconds to write and to reload them
 #   sweep   keys and values from 1 byte to 16 KB: the resident bytes per key after a restart, in both releases
 #
 # The default is both. The memory and the CPU time of an empty server are subtracted. Writing includes the snapshots and
-# rewrites that a server starts by itself. It finds Valkey as `scripts/bench speed` does, and the previous release as
-# scripts/upgrade does. Direct usage: TROUPE_OLD_BIN=DIRECTORY memory.sh TROUPE_SERVER [ARGUMENTS]
+# rewrites that a server starts by itself. It finds Valkey as `server/scripts/bench speed` does, and the previous release as
+# server/scripts/upgrade does. Direct usage: TROUPE_OLD_BIN=DIRECTORY memory.sh TROUPE_SERVER [ARGUMENTS]
 set -eu
 server=$1
 shift

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Migrates a Redis under constant writes to three nodes, and back: scripts/bench migration [KEYS [SECONDS]]
+# Migrates a Redis under constant writes to three nodes, and back: server/scripts/bench migration [KEYS [SECONDS]]
 #
 # KEYS keys of all types (a million), each with a TTL, are imported with --follow. Once the import has caught up, the
 # writes continue for SECONDS (20), with one leader change. After the cut-over, the export of `redis-cli --rdb` is

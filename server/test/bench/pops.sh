@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures what `redeliver-pops` costs: scripts/bench pops [ROUNDS] [JOBS]
+# Measures what `redeliver-pops` costs: server/scripts/bench pops [ROUNDS] [JOBS]
 # 50 workers wait in BRPOP and 50 producers push, on the leader of three nodes and on a follower. Runs with and without
 # the setting alternate. Prints medians of 5 rounds of 20,000 jobs: the rate, and the CPU time of all nodes per job.
 # Direct usage: pops.sh TROUPE_SERVER [ROUNDS] [JOBS]

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Measures how long a client of a follower waits when the leader fails: scripts/bench server-failover [ROUNDS]
+# Measures how long a client of a follower waits when the leader fails: server/scripts/bench server-failover [ROUNDS]
 # Each sample starts three durable nodes, sends SIGKILL or SIGSTOP to the leader, and then one command on an open
 # connection. Prints milliseconds from the signal to the reply, over 11 rounds.
 # Direct usage: server-failover.sh TROUPE_SERVER [ROUNDS]

@@ -1,15 +1,15 @@
 # The servers that several benchmarks compare. The caller sets `server` to the path of troupe-server,
 # and may set `work_parent` to a directory for their data.
-# shellcheck shell=bash source=scripts/nodes.sh
-. "$(dirname "$0")/../../../scripts/nodes.sh"
-script_name=scripts/bench
+# shellcheck shell=bash source=server/scripts/nodes.sh
+. "$(dirname "$0")/../../../server/scripts/nodes.sh"
+script_name=server/scripts/bench
 bin=$(dirname "$server") # also holds load_generator and delay_proxy
 port=$((${BENCH_PORT:-17379})) # the peer ports, 10000 higher, stay below the ephemeral range
 redis_server=${REDIS_SERVER:-redis-server}
 members=$(member_list $((port + 10000)) node0 node1 node2)
 create_work_dir "${work_parent:-build}"
 
-progress() { echo "scripts/bench: $*" >&2; }
+progress() { echo "server/scripts/bench: $*" >&2; }
 now() { date +%s.%N; }
 report() { printf '%-58s %s\n' "$1" "$2"; }
 report_time() { report "$1" "$(echo "$(now) $2" | awk '{ printf "%.1f s", $1 - $2 }')"; }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compares one group of three nodes with three shards of three nodes: scripts/bench shards [KEYS] [ROUNDS]
+# Compares one group of three nodes with three shards of three nodes: server/scripts/bench shards [KEYS] [ROUNDS]
 # Both hold KEYS keys of 100 bytes (default: 1000000), and take turns under load. Prints the resident memory of a node, and
 # the CPU time of all servers per request, as medians of ROUNDS (default: 3). The shards either share the group's 48
 # clients, or have 48 each. Then a slot of 16 MB in small keys moves under writes, and a client measures its longest wait.

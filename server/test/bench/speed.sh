@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures throughput, latency and CPU time per request beside Valkey: scripts/bench speed [keys] [OPTION...]
+# Measures throughput, latency and CPU time per request beside Valkey: server/scripts/bench speed [keys] [OPTION...]
 #
 # Every server syncs a write before it replies. All of them run from start to end, and take turns under load.
 # Prints a Markdown table of medians. `keys` chooses the defaults that show how speed changes with the number of keys.
@@ -32,7 +32,7 @@ server=$1
 shift
 
 usage_error() {
-  echo "scripts/bench: $*; see scripts/bench speed --help" >&2
+  echo "server/scripts/bench: $*; see server/scripts/bench speed --help" >&2
   exit 2
 }
 matches() { printf '%s\n' "$2" | grep -Eqx -- "$1"; }

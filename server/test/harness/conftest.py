@@ -100,7 +100,7 @@ def options(pytestconfig):
 @pytest.fixture
 def old_release():
     """The directory with the programs of the previous release."""
-    assert "TROUPE_OLD_BIN" in os.environ, "this test needs the previous release: run scripts/harness --marked"
+    assert "TROUPE_OLD_BIN" in os.environ, "this test needs the previous release: run server/scripts/harness --marked"
     return pathlib.Path(os.environ["TROUPE_OLD_BIN"]).resolve()
 
 
@@ -108,5 +108,5 @@ def old_release():
 def valkey(cluster):
     """A running Valkey."""
     program = os.environ.get("VALKEY_SERVER") or ROOT / "build/valkey/bin/valkey-server"
-    assert shutil.which(program), "this test needs Valkey: run scripts/harness --marked"
+    assert shutil.which(program), "this test needs Valkey: run server/scripts/harness --marked"
     return cluster.start_redis("valkey", "--hz", 500, program=program)  # its timeouts end only at a tick

@@ -1,4 +1,4 @@
-"""One group under faults. See scripts/faults."""
+"""One group under faults. See server/scripts/faults."""
 import math
 import time
 

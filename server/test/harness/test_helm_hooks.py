@@ -47,7 +47,7 @@ class Release:
         return [self.start_group(f"db-s{number}", 3, "--topology=sharded") for number in range(count)]
 
     def start_job(self, script, **variables):
-        text = (ROOT / "deploy/helm/files" / script).read_text().replace("/run/troupe/", "./")
+        text = (ROOT / "server/deploy/helm/files" / script).read_text().replace("/run/troupe/", "./")
         environment = {"PATH": f"{self.pods}:{os.environ['PATH']}", "PODS": self.pods, "REAL_CLI": shutil.which("redis-cli"),
                        "POD_DOMAIN": "pods", **variables}
         job = Process(self.cluster, f"job-{len(self.cluster.processes)}", ["sh", "-c", text])

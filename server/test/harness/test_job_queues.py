@@ -1,4 +1,4 @@
-"""Job queues under node failures. `scripts/job-queues --help` describes the options and the result.
+"""Job queues under node failures. `server/scripts/job-queues --help` describes the options and the result.
 
 Each library has a small application in clients/job_queues, which finds the cluster through SENTINEL_PORTS, or if that is
 empty at REDIS_PORT. As a producer, it reads job ids from its input, enqueues each, and prints `acknowledged` or `unknown`.
@@ -58,7 +58,7 @@ def start_behind_proxy(cluster, is_sticky):
     """Starts three nodes with the default settings. Returns the environment that leads through the HAProxy of the recipe."""
     file = cluster.directory / "haproxy.cfg"
     proxy = Server(cluster, "haproxy", [shutil.which("haproxy") or "/usr/sbin/haproxy", "-f", file])
-    text = (ROOT / "deploy/haproxy.cfg").read_text().replace("bind :6379", f"bind {proxy.address}")
+    text = (ROOT / "server/deploy/haproxy.cfg").read_text().replace("bind :6379", f"bind {proxy.address}")
     for name, node in zip(["alpha", "beta", "gamma"], cluster.add_group("a")):
         http_port = cluster.reserve_port()
         node.arguments += ["--http-port", http_port]
@@ -237,7 +237,7 @@ def report(options, queues, seconds):
 
 def test_the_store_loses_no_job(cluster, options):
     names = options.queues.split()
-    assert set(names) <= LIBRARIES.keys(), "unknown queue; see scripts/job-queues --help"
+    assert set(names) <= LIBRARIES.keys(), "unknown queue; see server/scripts/job-queues --help"
     assert options.through != "sentinel" or all(LIBRARIES[name].has_sentinel for name in names), "a queue needs HAProxy"
     cluster.wait_seconds = 120
     route = (start_with_sentinel(cluster) if options.through == "sentinel"

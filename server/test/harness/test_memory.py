@@ -1,4 +1,4 @@
-"""Attacks on the memory of nodes under `ulimit -d`. See scripts/survival."""
+"""Attacks on the memory of nodes under `ulimit -d`. See server/scripts/survival."""
 import itertools
 import pathlib
 import time

@@ -1,4 +1,4 @@
-"""Nodes that run out of memory while they apply committed entries (docs/design/exhaustion.md)."""
+"""Nodes that run out of memory while they apply committed entries (server/docs/design/exhaustion.md)."""
 import time
 
 import pytest

@@ -1,4 +1,4 @@
-"""Slots that move under faults. See scripts/faults."""
+"""Slots that move under faults. See server/scripts/faults."""
 import contextlib
 import random
 import re

@@ -1,4 +1,4 @@
-"""Crosses shapes of data, disturbances and loads on nodes under a memory limit. See scripts/survival."""
+"""Crosses shapes of data, disturbances and loads on nodes under a memory limit. See server/scripts/survival."""
 import collections
 import contextlib
 import fnmatch
@@ -43,7 +43,7 @@ def select(names):
         matches = [item for item in everything if fnmatch.fnmatch("/".join(item), "*" if name == "all" else name)]
         matches += sample(limits) if name == "sample" else []
         if not matches:
-            pytest.fail(f'no combination matches "{name}"; see scripts/survival --help', pytrace=False)
+            pytest.fail(f'no combination matches "{name}"; see server/scripts/survival --help', pytrace=False)
         selected.update(matches)
     return sorted((item for item in everything if item in selected), key=cluster_name_of)
 
@@ -117,7 +117,7 @@ def disturb(data, combination):
 
 
 def test_nodes_survive(data, combination):
-    print(f"scripts/survival --node-size {data.node_bytes // 10**6} {'/'.join(combination)}")
+    print(f"server/scripts/survival --node-size {data.node_bytes // 10**6} {'/'.join(combination)}")
     remark = disturb(data, combination)
     data.cluster.compare_checksums(data.owners[0])
     peaks = {node: node.take_peak() for node in data.cluster.nodes}

@@ -1,4 +1,4 @@
-"""Rolling upgrades from the previous release. scripts/upgrade builds it, and describes it in the environment."""
+"""Rolling upgrades from the previous release. server/scripts/upgrade builds it, and describes it in the environment."""
 import contextlib
 import itertools
 import os

@@ -50,7 +50,7 @@ def events_of(server, cases, classes="An", prefix=()):
 
 
 def expected_events(line, events):
-    """Applies the difference that docs/redis.md lists: a time that has passed deletes a key, as in Redis."""
+    """Applies the difference that server/docs/redis.md lists: a time that has passed deletes a key, as in Redis."""
     if line.startswith("MSETEX") and line.endswith("PXAT 1"):  # Valkey stores the keys, and lets them expire
         first = (next((event for event in events if event.endswith(key)), "") for key in "AB")
         return [event.replace(":set", ":del") for event in first if ":set" in event]

@@ -1,5 +1,5 @@
 // What clients can make a node keep is counted, and the node slows them down or disconnects them before its
-// memory runs out (docs/design/exhaustion.md).
+// memory runs out (server/docs/design/exhaustion.md).
 
 #include "server/resp/wire/command_encoder.hpp"
 #include "server/store/limits/counted_heap.hpp"

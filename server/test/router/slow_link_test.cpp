@@ -1,4 +1,4 @@
-// When a follower sends a large write again, and when it gives up (docs/design/links.md).
+// When a follower sends a large write again, and when it gives up (server/docs/design/links.md).
 
 #include "server/test/router/router_fixture.hpp"
 #include "server/test/store/keyspace_fixture.hpp"

@@ -1,4 +1,4 @@
-// The procedures of "Replace a lost shard" in docs/shards.md, at each step of a move.
+// The procedures of "Replace a lost shard" in server/docs/shards.md, at each step of a move.
 
 #include "server/test/sim/shards_fixture.hpp"
 

@@ -1,4 +1,5 @@
-// Links with a bandwidth, and connections that go silent (docs/design/links.md). All times are virtual.
+// Links with a bandwidth, and connections that go silent (server/docs/design/links.md). All times are
+// virtual.
 
 #include "server/sim/wire.hpp"
 #include "server/test/sim/server_fixture.hpp"

@@ -1,4 +1,4 @@
-// No step needs memory in proportion to the size of a value. See docs/design/exhaustion.md.
+// No step needs memory in proportion to the size of a value. See server/docs/design/exhaustion.md.
 
 #include "server/store/rdb/file_writer.hpp"
 #include "server/store/snapshots/snapshot_loader.hpp"

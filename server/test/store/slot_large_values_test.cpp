@@ -1,4 +1,4 @@
-// No step of a move depends on the size of a value; see docs/design/exhaustion.md.
+// No step of a move depends on the size of a value; see server/docs/design/exhaustion.md.
 
 #include "server/test/store/slots_fixture.hpp"
 

@@ -1,4 +1,4 @@
-// What `link_progress` postpones, and what it must not (docs/design/links.md).
+// What `link_progress` postpones, and what it must not (server/docs/design/links.md).
 
 #include "test/support/core_fixture.hpp"
 
