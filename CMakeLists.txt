@@ -11,6 +11,10 @@ set(TROUPE_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (for example
 set(TROUPE_SEPARATE_SOURCES "" CACHE STRING "Library sources that a unity build compiles on their own")
 mark_as_advanced(TROUPE_SEPARATE_SOURCES)
 
+if(NOT EXISTS ${PROJECT_SOURCE_DIR}/server)
+  set(TROUPE_BUILD_SERVER OFF)
+endif()
+
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
@@ -49,5 +53,5 @@ endif()
 
 include(scripts/cmake/install.cmake)
 if(PROJECT_IS_TOP_LEVEL AND TROUPE_BUILD_SERVER)
-  add_subdirectory(deploy)
+  add_subdirectory(scripts/packaging)
 endif()

@@ -2,21 +2,26 @@
 #
 #   ensure_packages [PACKAGE...]   installs missing Debian packages
 #   build PRESET [TARGET...]       configures if necessary, then builds
+#   build_programs PARTS TARGET... does both for the release, unless TROUPE_BIN names a directory with the programs
 #   handle_help "$@"               on --help, prints the script's header comment and exits
 #
-# `parts` selects what the first two include besides the replica and the simulator: `server`, `tests`, or both (default).
+# `parts` selects what the first two include besides the replica and the simulator: `server`, `tests`, or both.
+# The default is both, unless the folder server/ is missing.
 # `jobs` is the number of parallel jobs: TROUPE_JOBS, or else one per core, as far as the memory allows.
 # If CI is set, warnings are errors.
 # shellcheck shell=sh
 
 base_libraries="libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev libisal-dev libzstd-dev \
 zlib1g-dev"
-server_libraries="libspdlog-dev liblzf-dev libssl-dev liblua5.1-0-dev libjemalloc-dev"
 base_packages="g++ cmake ninja-build $base_libraries"
-server_packages="$server_libraries redis-tools"
 test_packages="doctest-dev librapidcheck-dev python3"
-parts="server tests"
-root=$(cd "$(dirname "$0")/.." && pwd)
+root=$(cd "$(dirname "$0")/.." && { [ -f third_party.cmake ] || cd ..; } && pwd) # also from server/scripts
+parts=tests
+if [ -d "$root/server" ]; then
+  # shellcheck source=server/scripts/packages.sh
+  . "$root/server/scripts/packages.sh"
+  parts="server tests"
+fi
 
 # Prints the least of the arguments that are positive numbers, or 1 if there is none.
 least_of() {
@@ -100,17 +105,6 @@ ensure_packages() {
   rm -f /tmp/troupe-apt.$$
 }
 
-# Installs Node.js, and the libraries that server/test/clients/package-lock.json lists.
-install_node_clients() (
-  command -v node >/dev/null 2>&1 || ensure_packages nodejs
-  command -v npm >/dev/null 2>&1 || ensure_packages npm
-  cd "$root/server/test/clients" || exit
-  cmp -s package-lock.json node_modules/.troupe-lock || {
-    npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
-    cp package-lock.json node_modules/.troupe-lock
-  }
-)
-
 # keep_or_enable OPTION CONDITION...: adds a CMake option to `options`, and clears `is_configured` if it changes.
 keep_or_enable() {
   option=$1
@@ -144,4 +138,12 @@ build() {
   [ $is_configured = yes ] || (cd "$root" && cmake --preset "$preset" $options) >&2 || return 1
   [ $# -eq 0 ] || set -- --target "$@"
   (cd "$root" && cmake --build --preset "$preset" -j "$jobs" "$@") >&2
+}
+
+build_programs() {
+  [ -z "${TROUPE_BIN:-}" ] || return 0
+  parts=$1
+  shift
+  ensure_packages
+  build release "$@"
 }

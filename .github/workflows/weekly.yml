@@ -10,6 +10,7 @@ jobs:
       fail-fast: false
       matrix:
         command:
+          - .ci/without-server
           - scripts/test asan
           - scripts/test tsan
           - scripts/fuzz 600

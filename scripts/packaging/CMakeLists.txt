@@ -1,6 +1,7 @@
 # `cpack` creates two Debian packages: troupe (programs and systemd service) and troupe-dev (libraries). scripts/package
 # builds their contents first.
 set(programs troupe-admin troupe-check troupe-replica troupe-server troupe-server-tools troupe-sim troupe-trace)
+set(deploy ${PROJECT_SOURCE_DIR}/server/deploy)
 foreach(program IN LISTS programs)
   set(page ${CMAKE_CURRENT_BINARY_DIR}/${program}.1.gz)
   add_custom_command(OUTPUT ${page}
@@ -18,10 +19,10 @@ add_to_package(FILES ${pages} DESTINATION share/man/man1)
 foreach(program IN LISTS programs) # bash loads completions by command name
   add_to_package(FILES completion DESTINATION share/bash-completion/completions RENAME ${program})
 endforeach()
-add_to_package(FILES troupe.service DESTINATION /lib/systemd/system)
-add_to_package(FILES server.conf DESTINATION /etc/troupe)
-add_to_package(FILES grafana/troupe.json DESTINATION share/troupe/grafana)
-add_to_package(FILES prometheus/alerts.yaml DESTINATION share/troupe/prometheus)
+add_to_package(FILES ${deploy}/troupe.service DESTINATION /lib/systemd/system)
+add_to_package(FILES ${deploy}/server.conf DESTINATION /etc/troupe)
+add_to_package(FILES ${deploy}/grafana/troupe.json DESTINATION share/troupe/grafana)
+add_to_package(FILES ${deploy}/prometheus/alerts.yaml DESTINATION share/troupe/prometheus)
 add_to_package(FILES ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION share/doc/troupe)
 add_to_package(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe RENAME copyright)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe-dev RENAME copyright COMPONENT troupe-dev
@@ -47,7 +48,7 @@ set(CPACK_DEBIAN_TROUPE_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_DEPENDS adduser)
 foreach(file postinst prerm postrm conffiles)
-  list(APPEND CPACK_DEBIAN_TROUPE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${file})
+  list(APPEND CPACK_DEBIAN_TROUPE_PACKAGE_CONTROL_EXTRA ${deploy}/debian/${file})
 endforeach()
 
 set(CPACK_COMPONENT_TROUPE-DEV_DESCRIPTION "Libraries and headers for running in-process clusters on virtual time.")

@@ -1,5 +1,5 @@
 #pragma once
-// Markdown for the generated parts of docs/reference. See server/scripts/reference.
+// Markdown for the generated parts of server/docs/reference. See server/scripts/reference.
 
 #include "app/command_line.hpp"
 

@@ -39,7 +39,7 @@ services:
   secrets:
     image: troupe:0.6.0
     pull_policy: build
-    build: {context: .., dockerfile: server/deploy/Containerfile}
+    build: {context: ../.., dockerfile: server/deploy/Containerfile}
     user: root
     network_mode: none
     entrypoint:

@@ -1,4 +1,4 @@
-# Starts, awaits and stops real servers. Sourced by scripts/run, the benchmarks and the client tests. Tests of faults use
+# Starts, awaits and stops real servers. Sourced by server/scripts/run, the benchmarks and the client tests. Tests of faults use
 # server/test/harness instead.
 #
 # Each process has a name. Its id and its address are files in $work_dir, so that the functions also work in subshells
@@ -10,7 +10,7 @@
 #   cli_seconds    how long to wait for a reply; default: 60
 # shellcheck shell=dash disable=SC2154
 
-script_name=scripts/${0##*/}
+script_name=server/scripts/${0##*/}
 
 complain() { echo "$script_name: $*" >&2; }
 fail() {

@@ -1,4 +1,5 @@
 # The server's tests. This folder mirrors the layout of server/.
+set_directory_properties(PROPERTIES LABELS server) # for scripts/test --without-server
 
 # The keyspace, scripts, the cluster's protocols and the network. The Redis protocol layer has a fixture in place of
 # sockets and the cluster.
@@ -33,7 +34,7 @@ target_link_libraries(leaking_server PRIVATE $<TARGET_PROPERTY:troupe-server,LIN
 add_dependencies(leaking_server troupe-server)
 add_library(sync_logger MODULE app/sync_logger.cpp)
 
-add_test(NAME "the generated pages in docs/reference are up to date"
+add_test(NAME "the generated pages in server/docs/reference are up to date"
   COMMAND ${CMAKE_COMMAND} -E env TROUPE_BIN=$<TARGET_FILE_DIR:troupe-server> ${PROJECT_SOURCE_DIR}/server/scripts/reference --check)
 
 set(small_volumes "small volumes: deleting data brings writes back")

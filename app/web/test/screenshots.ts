@@ -46,6 +46,6 @@ setTimeout(() => cluster.kill("alpha"), 40_000);
 setTimeout(() => void cluster.restart("alpha"), 65_000);
 await Promise.all([0, 1, 2].flatMap((n) => [generateLoad(n, 4 + 6 * n), generateLoad(n, 9)]));
 const live = await openPage(browser, cluster.servers[1].url, { width: 1280, height: 840 });
-await live.page.screenshot({ path: join(folder, "live.png") });
+await live.page.screenshot({ path: join(folder, "../../server/docs/images/live.png") });
 cluster.stop();
 await browser.close();

@@ -1,5 +1,5 @@
 #pragma once
-// Generates the tables in docs/reference from the options and the command table. See
+// Generates the tables in server/docs/reference from the options and the command table. See
 // server/scripts/reference.
 
 #include "app/command_line.hpp"

@@ -17,7 +17,7 @@ if [ -z "${TROUPE_HAS_NAMESPACE:-}" ]; then
 fi
 ip link set lo up
 # shellcheck source=server/scripts/nodes.sh
-. "$(dirname "$0")/../../../server/scripts/nodes.sh"
+. "$(dirname "$0")/../../scripts/nodes.sh"
 create_work_dir
 trap 'status=$?; kill_all; umount "$work_dir/a" "$work_dir/b" "$work_dir/c"; clean_up $status' EXIT
 

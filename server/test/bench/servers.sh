@@ -1,7 +1,7 @@
 # The servers that several benchmarks compare. The caller sets `server` to the path of troupe-server,
 # and may set `work_parent` to a directory for their data.
 # shellcheck shell=bash source=server/scripts/nodes.sh
-. "$(dirname "$0")/../../../server/scripts/nodes.sh"
+. "$(dirname "$0")/../../scripts/nodes.sh"
 script_name=server/scripts/bench
 bin=$(dirname "$server") # also holds load_generator and delay_proxy
 port=$((${BENCH_PORT:-17379})) # the peer ports, 10000 higher, stay below the ephemeral range
