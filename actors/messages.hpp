@@ -1,26 +1,6 @@
 #pragma once
 // The in-process messages of the raft and log store actors, and of the course replica's network and router.
-// Wire messages are in protocol/messages.hpp.
-//
-// clang-format off
-//
-//   from         to          messages
-//   transport    network     datagram
-//   network      router      client_request
-//   router       network     send_reply
-//   network      raft        raft::received
-//   raft         network     outbound, role_changed, follower_lost_entries
-//   router       raft        propose, read_requests, locate_leader, snapshot_taken, desired_members,
-//                            commit_credit, advance_time, set_log_clock, storage_stats_request
-//   raft         router      role_changed, committed, install_snapshot, proposal_outcomes, reads_ready,
-//                            reads_rejected, lease_expired, leader_contact, backpressure_released,
-//                            timeouts_extended, storage_stats
-//   raft         log store   write
-//   log store    raft        write_done
-//   router       log store   write_snapshot, disk_space_request
-//   log store    router      snapshot_written, disk_space
-//
-// clang-format on
+// interfaces.hpp says who sends each, and what answers it. Wire messages are in protocol/messages.hpp.
 
 #include "protocol/client_messages.hpp"
 #include "protocol/histogram.hpp"
@@ -35,7 +15,7 @@ namespace troupe::actors {
 
 // ---- to network
 
-/// Sent to the network and Raft actors once all actors have been spawned.
+/// The actor may begin to send.
 struct start {
   TROUPE_FIELDS("start");
 };
@@ -59,7 +39,7 @@ struct send_reply {
   TROUPE_FIELDS("send_reply", reply);
 };
 
-/// The role, term or leader has changed. Also sent to the router.
+/// The role, term or leader has changed.
 struct role_changed {
   raft::soft_state soft_state;
   bool has_abandoned_backlog = false; ///< it has stepped down because it committed too slowly; not traced
@@ -75,16 +55,11 @@ struct follower_lost_entries {
 
 // ---- to raft
 
-/// Asks the leader to append writes to the log. The response is `proposal_outcomes`.
+/// Asks the leader to append writes to the log.
 struct propose {
   std::vector<raft::entry_data> requests;
   std::optional<raft::proposal_base> base = std::nullopt; ///< see `raft::propose`
   TROUPE_FIELDS("propose", requests, base);
-};
-
-/// Asks the leader to append an entry that advances log time, so that a key can expire.
-struct advance_time {
-  TROUPE_FIELDS("advance_time");
 };
 
 /// Sets the clock that timestamps new entries.
@@ -93,7 +68,7 @@ struct set_log_clock {
   TROUPE_FIELDS("set_log_clock", origin_us);
 };
 
-/// Requests linearizable reads (Raft thesis 6.4). Each id returns in `reads_ready` or `reads_rejected`.
+/// Requests linearizable reads (Raft thesis 6.4).
 struct read_requests {
   std::vector<std::uint64_t> ids;
   std::vector<raft::forwarded_read> forwarded = {}; ///< only in a server
@@ -110,7 +85,7 @@ struct snapshot_taken {
   TROUPE_FIELDS("snapshot_taken", last_index, keep_entries);
 };
 
-/// Requests a `leader_contact` as soon as the last message from the leader is more recent than `newer_than`.
+/// Asks to be told as soon as the last message from the leader is more recent than `newer_than`.
 struct locate_leader {
   instant newer_than;
   TROUPE_FIELDS("locate_leader", newer_than);
@@ -129,20 +104,9 @@ struct reconfigure {
   TROUPE_FIELDS("reconfigure", configuration);
 };
 
-/// Asks the leader to move the configuration towards these members, one change at a time.
-struct desired_members {
-  std::vector<replica_id> ids; ///< sorted
-  TROUPE_FIELDS("desired_members", ids);
-};
-
 /// The router has processed a message that had `returns_credit` set; see credit_window.hpp.
 struct commit_credit {
   TROUPE_FIELDS("commit_credit");
-};
-
-/// Asks for the state of the log store. The response is `storage_stats`.
-struct storage_stats_request {
-  TROUPE_FIELDS("storage_stats_request");
 };
 
 /// All writes up to `number` are durable, and so is the log up to (index, term).
@@ -155,13 +119,12 @@ struct write_done {
   TROUPE_FIELDS("write_done", number, index, term);
 };
 
-/// Closes a batch of proposals. The Raft actor sends it to itself along the request path: through the network
-/// actor and the router, unless they run on another thread. It therefore arrives after every request that was
-/// in flight when the batch was opened. The log store closes a batch of writes in the same way.
+/// Closes the raft actor's batch of proposals, or the log store's batch of writes.
 struct flush {
   TROUPE_FIELDS("flush");
 };
-/// The Raft actor's timer.
+
+/// A deadline of the Raft core may have passed.
 struct raft_tick {
   instant deadline; ///< on the replica's clock
   TROUPE_FIELDS("raft_tick", deadline);
@@ -169,14 +132,14 @@ struct raft_tick {
 
 // ---- to the log store
 
-/// Persists an update. The log store acknowledges it with `write_done`.
+/// Persists an update.
 struct write {
   std::uint64_t number = 0; ///< consecutive sequence number
   raft::storage_write update;
   TROUPE_FIELDS("write", number, update);
 };
 
-/// Sent by the log store to itself when an asynchronous sync completes.
+/// An asynchronous sync has ended.
 struct sync_done {
   std::string error; ///< empty on success
   raft::staged_snapshot received = {};
@@ -184,20 +147,13 @@ struct sync_done {
   TROUPE_FIELDS("sync_done", error);
 };
 
-/// The log store's timer: try again to write what did not fit on the disk.
+/// Try again to write what did not fit on the disk.
 struct retry_sync {
   TROUPE_FIELDS("retry_sync");
 };
 
-/// Asks how much space is left. The response is `disk_space`. It is sent at once, also while the disk is
-/// full. After the first request, the log store also sends one whenever a snapshot has become durable.
-struct disk_space_request {
-  bool keeps_catch_up_room = false; ///< until the next request; see `disk_log::keep_catch_up_room`
-  TROUPE_FIELDS("disk_space_request");
-};
-
-/// Stores the next part of a local snapshot. The response is `snapshot_written`. An empty part at offset 0
-/// that is not the last one abandons the unfinished snapshot.
+/// Stores the next part of a local snapshot. An empty part at offset 0 that is not the last one abandons the
+/// unfinished snapshot.
 struct write_snapshot {
   raft::snapshot_part part;
   TROUPE_FIELDS("write_snapshot", part);
@@ -205,8 +161,7 @@ struct write_snapshot {
 
 // ---- to the router
 
-/// One `write_snapshot` is done. The storage sends it to the log store, which forwards it unless the error is
-/// fatal.
+/// One `write_snapshot` is done. A fatal error stops the log store, and does not reach the router.
 struct snapshot_written {
   raft::staged_snapshot staged;
   std::string error = {};
@@ -216,20 +171,7 @@ struct snapshot_written {
   TROUPE_FIELDS("snapshot_written", error);
 };
 
-/// The space that is left for the log and its snapshots, in bytes.
-struct disk_space {
-  /// The free space, the history, an unpublished local snapshot, compacted segments, and the unused part of
-  /// the current segment. It is 0 while a write waits for space, and UINT64_MAX if there is no limit.
-  std::uint64_t available = 0;
-  std::uint64_t segment_bytes = 0; ///< 0 without a disk
-  /// What would be available without the log and its snapshot. 0 if there is no limit.
-  std::uint64_t capacity = 0;
-  log_index stored = {};   ///< the last entry that these figures include
-  log_index snapshot = {}; ///< the last entry of the newest snapshot that has freed its space
-  TROUPE_FIELDS("disk_space", available, segment_bytes);
-};
-
-/// A batch of requests from clients in the same process. Datagrams arrive singly, as `client_request`.
+/// A batch of requests. Datagrams arrive singly, as `client_request`.
 struct client_requests {
   std::vector<client_request> list;
   TROUPE_FIELDS("client_requests", list);
@@ -281,16 +223,9 @@ struct leader_contact {
   TROUPE_FIELDS("leader_contact", leader, is_indirect);
 };
 
-/// Router timer: write or load the next part of a snapshot.
+/// Write the next part of a snapshot.
 struct snapshot_tick {
   TROUPE_FIELDS("snapshot_tick");
-};
-
-/// The state of the log store, for monitoring.
-struct storage_stats {
-  log_index stored;       ///< the last durable index
-  histogram sync_latency; ///< since startup
-  TROUPE_FIELDS("storage_stats", stored);
 };
 
 /// The latency of replication has changed.
@@ -302,6 +237,50 @@ struct timeouts_extended {
 /// Raft accepts requests again, so the router can retry those that were rejected under backpressure.
 struct backpressure_released {
   TROUPE_FIELDS("backpressure_released");
+};
+
+// ---- only in a server
+
+/// Asks the leader to append an entry that advances log time, so that a key can expire.
+struct advance_time {
+  TROUPE_FIELDS("advance_time");
+};
+
+/// Asks the leader to move the configuration towards these members, one change at a time.
+struct desired_members {
+  std::vector<replica_id> ids; ///< sorted
+  TROUPE_FIELDS("desired_members", ids);
+};
+
+/// Asks for the state of the log store.
+struct storage_stats_request {
+  TROUPE_FIELDS("storage_stats_request");
+};
+
+/// The state of the log store, for monitoring.
+struct storage_stats {
+  log_index stored;       ///< the last durable index
+  histogram sync_latency; ///< since startup
+  TROUPE_FIELDS("storage_stats", stored);
+};
+
+/// Asks how much space is left.
+struct disk_space_request {
+  bool keeps_catch_up_room = false; ///< until the next request; see `disk_log::keep_catch_up_room`
+  TROUPE_FIELDS("disk_space_request");
+};
+
+/// The space that is left for the log and its snapshots, in bytes.
+struct disk_space {
+  /// The free space, the history, an unpublished local snapshot, compacted segments, and the unused part of
+  /// the current segment. It is 0 while a write waits for space, and UINT64_MAX if there is no limit.
+  std::uint64_t available = 0;
+  std::uint64_t segment_bytes = 0; ///< 0 without a disk
+  /// What would be available without the log and its snapshot. 0 if there is no limit.
+  std::uint64_t capacity = 0;
+  log_index stored = {};   ///< the last entry that these figures include
+  log_index snapshot = {}; ///< the last entry of the newest snapshot that has freed its space
+  TROUPE_FIELDS("disk_space", available, segment_bytes);
 };
 
 } // namespace troupe::actors

@@ -1,5 +1,6 @@
 #pragma once
 // The in-process messages of a server's network actors and router, in addition to those in messages.hpp.
+// actors/interfaces.hpp lists what the server sends to the raft and log store actors.
 //
 // clang-format off
 //
@@ -10,8 +11,6 @@
 //   client network   peer network     to_peers
 //   peer network     client network   cluster::from_peer, cluster::peer_disconnected
 //   peer link        peer network     link_events
-//   peer network     raft             raft::received, raft::connection_closed, raft::link_progress
-//   router           raft             raft::apply_progress, raft::renew_lease, desired_members
 //   peer network     router           cluster::from_peer, cluster::notice_received, cluster::peer_disconnected,
 //                                     cluster::rejoin_requested, cluster::bootstrap_requested, peer_stats,
 //                                     cluster::from_shard, cluster::shard_unreachable, raft::link_progress
