@@ -1,6 +1,6 @@
 #pragma once
 // Keeps the segments and snapshots that compaction removes, for point-in-time restores
-// (docs/design/storage.md). The log never reads them again.
+// (server/docs/design/storage.md). The log never reads them again.
 
 #include "actors/disk/posix_file_system.hpp"
 #include "actors/disk/record.hpp"

@@ -1,5 +1,5 @@
 // Replaces a leader that has crashed or stalled, in the cases that the election timeout detects late or
-// never, and keeps one whose links are merely slow. See docs/design/raft.md and links.md.
+// never, and keeps one whose links are merely slow. See docs/design/raft.md and server/docs/design/links.md.
 
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/membership_planner.hpp"

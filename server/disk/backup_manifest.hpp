@@ -1,5 +1,5 @@
 #pragma once
-// The file that makes a data directory a backup (docs/design/storage.md).
+// The file that makes a data directory a backup (server/docs/design/storage.md).
 
 #include "actors/disk/recover.hpp"
 #include "server/cluster/backup_stream.hpp"

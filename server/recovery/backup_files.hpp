@@ -1,7 +1,7 @@
 #pragma once
 // A backup is the data directory of a single-node cluster that has never run: one snapshot, an empty log and
-// a manifest (docs/design/storage.md). All functions throw disk_error, and several threads may call them at
-// once.
+// a manifest (server/docs/design/storage.md). All functions throw disk_error, and several threads may call
+// them at once.
 
 #include "protocol/state_machine.hpp"
 #include "server/disk/backup_manifest.hpp"

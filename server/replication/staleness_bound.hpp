@@ -1,5 +1,5 @@
 #pragma once
-// Decides whether a node may serve stale reads. See docs/design/reads.md.
+// Decides whether a node may serve stale reads. See server/docs/design/reads.md.
 
 #include "protocol/types.hpp"
 

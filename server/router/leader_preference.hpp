@@ -11,8 +11,9 @@
 namespace troupe::router {
 
 /// Decides which nodes are fit to lead, for every choice of a leader. Hands leadership to the first node in
-/// `preferred-leaders` that has been healthy for a while (docs/design/raft.md#a-preferred-leader). Followers
-/// watch the nodes too, so that they can explain a delay.
+/// `preferred-leaders` that has been healthy for a while
+/// (server/docs/design/leadership.md#a-preferred-leader). Followers watch the nodes too, so that they can
+/// explain a delay.
 class leader_preference {
  public:
   leader_preference(const context& node, replication::write_forwarder& writes)

@@ -1,6 +1,6 @@
 #pragma once
 
-// Decides when this node takes a snapshot, and writes it in steps. See docs/design/storage.md.
+// Decides when this node takes a snapshot, and writes it in steps. See server/docs/design/storage.md.
 
 #include "server/replication/write_forwarder.hpp"
 #include "server/router/monitoring/disk_monitor.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // The replicated part of `preferred-leaders`: the list, and the backoff that limits its transfers. The
 // backoff is kept in settings that CONFIG does not show, so that it outlasts leaders and restarts. See
-// docs/design/raft.md#a-preferred-leader.
+// server/docs/design/leadership.md#a-preferred-leader.
 
 #include "server/cluster/cluster_state.hpp"
 #include "server/store/replicated_settings.hpp"

@@ -18,7 +18,7 @@ namespace {
 
 constexpr auto progress_interval = std::chrono::milliseconds(200);
 constexpr std::uint64_t process_latency_stream = 302;
-/// What a retry takes in the course's simulators; see server/docs/results.md#virtual-and-real-time.
+/// What a retry takes in the course's simulators; see docs/results.md#virtual-and-real-time.
 constexpr duration course_retry_cost = std::chrono::microseconds(150);
 
 process_transport transport_of(const course::scenario& config) {

@@ -43,7 +43,7 @@ TEST_CASE("chaos: invariants hold for servers, and runs are deterministic") {
   CHECK(completed > 25 * test::chaos_seeds());
 }
 
-// docs/architecture.md draws this path.
+// server/docs/architecture.md draws this path.
 TEST_CASE("trace: every hop of a SET through a follower is an actor message") {
   test::memory_sink sink;
   trace::recorder recorder(sink);

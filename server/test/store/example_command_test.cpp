@@ -1,4 +1,4 @@
-// The example of CONTRIBUTING.md: a new command, `REVERSE key`. The server does not have it.
+// The example of server/CONTRIBUTING.md: a new command, `REVERSE key`. The server does not have it.
 
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/execution/command_context.hpp"
