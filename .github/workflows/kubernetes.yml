@@ -1,4 +1,5 @@
-# Runs server/scripts/kubernetes on kind. This workflow has never run; server/docs/kubernetes.md says on what the script has.
+# Runs server/scripts/kubernetes on kind. This workflow has never run;
+# server/docs/kubernetes.md says on what the script has.
 name: kubernetes
 on:
   schedule: [{cron: "47 3 * * 6"}]

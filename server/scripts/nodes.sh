@@ -1,5 +1,5 @@
-# Starts, awaits and stops real servers. Sourced by server/scripts/run, the benchmarks and the client tests. Tests of faults use
-# server/test/harness instead.
+# Starts, awaits and stops real servers. Sourced by server/scripts/run, the benchmarks and the client tests. Tests of
+# faults use server/test/harness instead.
 #
 # Each process has a name. Its id and its address are files in $work_dir, so that the functions also work in subshells
 # and in other scripts. Its log, NAME.log, and a node's data, NAME, are in $data_dir if that is set, and else in $work_dir.

@@ -1,4 +1,5 @@
-# The procedures are in server/docs/kubernetes.md, server/docs/kubernetes-backups.md and server/docs/kubernetes-shards.md.
+# The procedures are in server/docs/kubernetes.md, server/docs/kubernetes-backups.md and
+# server/docs/kubernetes-shards.md.
 
 # 3 to 7 nodes; the chart adds and removes the members. 0 stops the pods and removes no member.
 replicas: 3

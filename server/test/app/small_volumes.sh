@@ -1,5 +1,6 @@
 #!/bin/sh
-# Three real nodes on volumes of 200 MB: whatever fills them, deleting data brings writes back (server/docs/design/exhaustion.md).
+# Three real nodes on volumes of 200 MB: whatever fills them, deleting data brings writes back
+# (server/docs/design/exhaustion.md).
 #
 #   small_volumes.sh SERVER [EARLIER_SERVER]
 #

@@ -1,6 +1,8 @@
 #!/bin/sh
-# Runs three durable nodes with much data: server/scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]
-#                                          | expiring [COUNT] | transfer [MILLISECONDS]
+# Runs three durable nodes with much data:
+#
+#   server/scripts/bench capacity limit [SECONDS] | keys [COUNT] | snapshot [COUNT]
+#                                 | expiring [COUNT] | transfer [MILLISECONDS]
 #
 #   limit   nodes with maxmemory 1 GB and `ulimit -d` of 2 GB are filled until -OOM, churned for SECONDS (300), and one
 #           is replaced

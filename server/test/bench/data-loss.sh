@@ -1,5 +1,6 @@
 #!/bin/bash
-# Counts lost writes and stale reads while the leader fails, in Redis and in Troupe: server/scripts/bench data-loss [SECONDS]
+# Counts lost writes and stale reads while the leader fails, in Redis and in Troupe:
+# server/scripts/bench data-loss [SECONDS]
 #
 #   Redis, default  a primary, two replicas and three sentinels, with appendonly yes and appendfsync everysec
 #   Redis, safest   also appendfsync always, min-replicas-to-write 1, min-replicas-max-lag 1, and WAIT 1 after each write

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Counts the user-space instructions of a request beside Valkey, with callgrind: server/scripts/bench instructions [DIRECTORY]
+# Counts the user-space instructions of a request beside Valkey, with callgrind:
+# server/scripts/bench instructions [DIRECTORY]
 #
 # Each server is one node that syncs a write before it replies. One client uses 1,000 keys with values of 256 bytes.
 # The counts cover all threads. So that they hardly depend on the machine's speed, they leave out the start of a server

@@ -6,8 +6,8 @@
 #   sweep   keys and values from 1 byte to 16 KB: the resident bytes per key after a restart, in both releases
 #
 # The default is both. The memory and the CPU time of an empty server are subtracted. Writing includes the snapshots and
-# rewrites that a server starts by itself. It finds Valkey as `server/scripts/bench speed` does, and the previous release as
-# server/scripts/upgrade does. Direct usage: TROUPE_OLD_BIN=DIRECTORY memory.sh TROUPE_SERVER [ARGUMENTS]
+# rewrites that a server starts by itself. It finds Valkey as `server/scripts/bench speed` does, and the previous
+# release as server/scripts/upgrade does. Direct usage: TROUPE_OLD_BIN=DIRECTORY memory.sh TROUPE_SERVER [ARGUMENTS]
 set -eu
 server=$1
 shift

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Compares Lua scripts on troupe-server and on redis-server with appendfsync always: server/scripts/bench scripts [ROUNDS]
+# Compares Lua scripts on troupe-server and on redis-server with appendfsync always:
+# server/scripts/bench scripts [ROUNDS]
 # 50 clients run a rate limiter (INCR and EXPIRE) on 1,000 or 1,000,000 keys, and push to a list of 1,000,000 elements.
 # The servers alternate. Prints requests per second, as medians of 3 rounds.
 # Direct usage: scripts.sh TROUPE_SERVER [ROUNDS]

@@ -1,5 +1,5 @@
-// go-redis while slots move; see ../shards.mjs. Debian has no current go-redis, so server/scripts/clients does not run this.
-// To build it, copy it to an empty directory, and run: go mod init counter && go mod tidy && go build
+// go-redis while slots move; see ../shards.mjs. Debian has no current go-redis, so server/scripts/clients does not
+// run this. To build it, copy it to an empty directory, and run: go mod init counter && go mod tidy && go build
 package main
 
 import (
