@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <exception>
 #include <functional>
 #include <string>
 
@@ -34,6 +35,8 @@ struct host {
     std::fprintf(stderr, "fatal: %s\n", reason.c_str());
     std::abort();
   };
+  /// Words an exception that has ended an actor, for `fatal`. Null: its `what()`.
+  std::function<std::string(const std::exception&)> describe_exception = nullptr;
   const node_clock* clock = nullptr; ///< null: use the scheduler's clock
   /// Records every message that an actor handles. Null disables tracing.
   trace::recorder* recorder = nullptr;

@@ -46,17 +46,20 @@ void log_line(const std::string& id, const std::string& text) {
 
 actors::host make_host(const replica_arguments& args, tracing& tracer) {
   const auto id = to_string(args.directory.self());
-  return {[id, max = args.log_level](log_level level, const std::string& text) {
-            if (level <= max)
-              log_line(id, text);
-          },
-          [id, &tracer](const std::string& reason) {
-            log_line(id, "fatal: " + reason);
-            tracer.record_violation(reason);
-            log_line(id, tracer.dump());
-            ::_exit(70);
-          },
-          nullptr, tracer.recorder(), args.directory.self()};
+  return {.log =
+              [id, max = args.log_level](log_level level, const std::string& text) {
+                if (level <= max)
+                  log_line(id, text);
+              },
+          .fatal =
+              [id, &tracer](const std::string& reason) {
+                log_line(id, "fatal: " + reason);
+                tracer.record_violation(reason);
+                log_line(id, tracer.dump());
+                ::_exit(70);
+              },
+          .recorder = tracer.recorder(),
+          .self = args.directory.self()};
 }
 
 std::unique_ptr<json::simulator_socket> connect(asio::io_context& io, const replica_arguments& args) {

@@ -101,12 +101,13 @@ class threaded_group {
       raft.election_timeout_max = 900ms;
       raft.heartbeat_interval = 50ms;
       raft.lease = 250ms;
-      actors::host host{[](actors::log_level, const std::string&) {},
-                        [&owner](const std::string& reason) {
-                          const std::lock_guard lock(owner.mutex_);
-                          owner.fatal_errors_.push_back(reason);
-                        },
-                        nullptr, &owner.recorder_};
+      actors::host host{.log = [](actors::log_level, const std::string&) {},
+                        .fatal =
+                            [&owner](const std::string& reason) {
+                              const std::lock_guard lock(owner.mutex_);
+                              owner.fatal_errors_.push_back(reason);
+                            },
+                        .recorder = &owner.recorder_};
       endpoint.emplace(id, peers, *this);
       replica = std::make_unique<actors::replica>(owner.system_.system(), endpoint->setup(disk, host, raft));
     }
