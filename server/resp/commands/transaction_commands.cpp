@@ -3,6 +3,7 @@
 #include "server/resp/commands/config_commands.hpp"
 #include "server/resp/dispatch/client_access.hpp"
 #include "server/resp/dispatch/pending_requests.hpp"
+#include "server/resp/topology/slot_router.hpp"
 
 namespace troupe::resp {
 
@@ -62,6 +63,14 @@ void finish_exec(connection& client, server_state& server, const transaction& tx
   reply = {merged.take(), std::move(all)};
 }
 
+/// Whether WATCH was redirected for a key that this shard has now, as after a cancelled move. The client may
+/// then have read that key here, without watching it.
+bool has_unwatched_key(const transaction& txn, const shard_view* view) {
+  return std::ranges::any_of(txn.redirected_keys(), [view](std::string_view key) {
+    return !view || !view->state || keeps_slot(*view->state, cluster::slot_of(key));
+  });
+}
+
 void exec(local_context& ctx) {
   auto& client = ctx.client;
   if (!client.transaction.is_open())
@@ -71,7 +80,7 @@ void exec(local_context& ctx) {
     return ctx.reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
   const auto txn = std::exchange(client.transaction, {});
-  if (txn.is_unguarded())
+  if (txn.is_unguarded() || has_unwatched_key(txn, ctx.server.node().shards().get()))
     return ctx.reply.append({"*-1\r\n", cluster::outcomes::transaction_aborted{}});
   for (const auto& queued : txn.commands())
     client.output.executed.push_back(queued.command);
@@ -103,10 +112,10 @@ void exec(local_context& ctx) {
 void record_versions(connection& client, const troupe::command& keys, cluster::typed_reply& reply) {
   const auto* const found = std::get_if<cluster::outcomes::key_versions>(&reply.outcome);
   if (found == nullptr) {
-    // The syntax has been checked, so a generic error here is one of the store's limits.
     const auto* const failure = cluster::failure_of(reply.outcome);
-    return failure == nullptr || failure->code == "ERR" ? client.transaction.flag_unguarded()
-                                                        : client.transaction.on_watch_failed(*failure);
+    return failure != nullptr && failure->code == "MOVED"
+               ? client.transaction.on_watch_redirected(keys.args())
+               : client.transaction.flag_unguarded();
   }
   for (std::size_t n = 0; n < keys.size(); ++n)
     client.transaction.watch(client.session.database, keys[n], found->versions.at(n));

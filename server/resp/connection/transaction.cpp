@@ -46,17 +46,20 @@ bool transaction::add(registered_command& command, arg_span args) {
 void transaction::watch(int database, std::string_view key, std::uint64_t version) {
   if (watched_.try_emplace({database, std::string(key)}, version).second)
     watched_bytes_ += key.size() + overhead_bytes;
+  if (redirected_.erase(std::string(key)) > 0)
+    watched_bytes_ -= key.size() + overhead_bytes;
 }
 
-void transaction::on_watch_failed(const cluster::outcomes::failed& failure) {
-  constexpr std::string_view codes_of_redis[] = {"ERR", "NOAUTH", "NOPERM", "MOVED", "CROSSSLOT"};
-  if (std::ranges::count(codes_of_redis, failure.code) == 0)
-    flag_unguarded();
+void transaction::on_watch_redirected(arg_span keys) {
+  for (const auto key : keys)
+    if (redirected_.emplace(key).second)
+      watched_bytes_ += key.size() + overhead_bytes;
 }
 
 void transaction::unwatch() {
   is_unguarded_ = false;
   watched_.clear();
+  redirected_.clear();
   watched_bytes_ = 0;
 }
 

@@ -2,11 +2,11 @@
 // A client's MULTI state: the queued commands and the watched keys.
 
 #include "server/cluster/log_payload.hpp"
-#include "server/cluster/outcome.hpp"
 #include "server/resp/node/dispatch_table.hpp"
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -41,19 +41,22 @@ class transaction {
   std::size_t memory() const {
     constexpr std::size_t bytes_per_command = 64, bytes_per_watched_key = 72;
     return bytes() + argument_count_ * sizeof(std::string_view) + commands_.size() * bytes_per_command +
-           watched_.size() * bytes_per_watched_key;
+           (watched_.size() + redirected_.size()) * bytes_per_watched_key;
   }
 
   /// Whether these keys fit within the size limit.
   bool can_watch(arg_span keys) const;
   /// If a key is watched twice, the first version is kept, since the key may have changed in between.
   void watch(int database, std::string_view key, std::uint64_t version);
-  /// Makes EXEC return nil, as if a watched key had changed, because a WATCH has failed that Redis would have
-  /// accepted. Some libraries ignore the reply to WATCH. Lasts as long as a watched key would.
+  /// Makes EXEC return nil, as if a watched key had changed, because a WATCH has failed. Some libraries
+  /// ignore the reply to WATCH. Lasts as long as a watched key would.
   void flag_unguarded() { is_unguarded_ = true; }
   bool is_unguarded() const { return is_unguarded_; }
-  /// Calls `flag_unguarded`, unless WATCH fails in this way in Redis too.
-  void on_watch_failed(const cluster::outcomes::failed& failure);
+  /// Records the keys of a WATCH that has got MOVED. That is routine for a cluster client, which follows the
+  /// redirect and reuses this connection without UNWATCH, so it must not make every transaction fail.
+  void on_watch_redirected(arg_span keys);
+  /// Those keys, unless they have been watched since.
+  const std::set<std::string>& redirected_keys() const { return redirected_; }
   void unwatch();
   std::size_t watched_count() const { return watched_.size(); }
 
@@ -75,7 +78,8 @@ class transaction {
   std::size_t argument_count_ = 0;
   std::size_t local_command_count_ = 0;
   std::map<std::pair<int, std::string>, std::uint64_t> watched_; ///< (database, key) to version
-  std::size_t watched_bytes_ = 0;
+  std::set<std::string> redirected_;
+  std::size_t watched_bytes_ = 0; ///< of `watched_` and `redirected_`
 };
 
 } // namespace troupe::resp

@@ -148,8 +148,8 @@ verdict dispatch(server_state& server, connection& client, arg_span args) {
   const bool is_queued = client.transaction.is_open() && !attempt.has(store::command_flag::not_queued);
   const auto result = is_queued ? pass_gates_to_queue(attempt) : pass_gates_to_run(attempt);
   progress.has_status = false;
-  if (result == verdict::reject && attempt.has(store::command_flag::guards_transaction))
-    client.transaction.on_watch_failed(cluster::outcomes::failed(attempt.error));
+  if (result == verdict::reject && attempt.has(store::command_flag::guards_transaction) && args.size() > 1)
+    client.transaction.flag_unguarded();
   if (result == verdict::wait)
     postpone_command(client, attempt.reason);
   else if (result == verdict::reject)

@@ -185,6 +185,12 @@ TEST_CASE("the store denies the operation of a local command that was allowed wh
   }
 }
 
+TEST_CASE_FIXTURE(acl_fixture, "a WATCH that is denied fails the transaction") {
+  REQUIRE(send(second, "WATCH app:k other") == key_denied);
+  CHECK(send(second, "MULTI;SET app:k 1;EXEC") == "OK; QUEUED; nil");
+  CHECK(send(second, "MULTI;SET app:k 1;EXEC") == "OK; QUEUED; [OK]");
+}
+
 TEST_CASE("the first password stops the operation of a client that was admitted without one") {
   test::keyspace_fixture keys;
   keys.run("ACL SETUSER default #" + store::hash_password("secret"));

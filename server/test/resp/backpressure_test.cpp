@@ -379,7 +379,7 @@ TEST_CASE_FIXTURE(budget_fixture, "after a WATCH that fails only in Troupe, EXEC
   REQUIRE(read_bytes(first).starts_with('-'));
   receive(first, "MULTI\r\nSET seat mine\r\nEXEC\r\n");
   CHECK(read_bytes(first) == "+OK\r\n+QUEUED\r\n*-1\r\n");
-  receive(first, "WATCH\r\nMULTI\r\nPING\r\nEXEC\r\n"); // Redis refuses this WATCH too
+  receive(first, "WATCH\r\nMULTI\r\nPING\r\nEXEC\r\n"); // this WATCH names no key
   CHECK(read_bytes(first).ends_with("*1\r\n+PONG\r\n"));
 }
 
