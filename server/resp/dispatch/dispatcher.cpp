@@ -87,9 +87,10 @@ void finish_local(client_list& clients, connection& client, registered_command& 
     client.requests.partial_reply.set_reply(out.take_typed());
     clients.add_pending(client, &command, troupe::command(args));
     client.requests.last = request_state::exclusive;
-  } else if (!out.bytes().empty()) { // CLIENT REPLY OFF, for example, has no reply
-    clients.complete(client, clients.add_pending(client, &command, troupe::command(args)),
-                     {out.bytes(), out.take_outcome()});
+  } else {
+    auto& pending = clients.add_pending(client, &command, troupe::command(args));
+    pending.is_suppressed |= out.bytes().empty(); // SUBSCRIBE, for example, has no reply, but is counted
+    clients.complete(client, pending, {out.bytes(), out.take_outcome()});
   }
 }
 

@@ -60,6 +60,17 @@ TEST_CASE_FIXTURE(counting_node, "an aborted transaction runs no local command, 
   CHECK(errors().empty());
 }
 
+TEST_CASE_FIXTURE(counting_node, "commands that have no reply of their own are counted") {
+  const std::string names[] = {"SUBSCRIBE",   "PSUBSCRIBE",   "SSUBSCRIBE",
+                               "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE"};
+  for (const auto& name : names) {
+    send(first, name + " a b");
+    CHECK_MESSAGE(counters(name).calls == 1, name);
+  }
+  CHECK(send(first, "CLIENT REPLY OFF") == "");
+  CHECK(send(second, "CLIENT LIST").find("tot-cmds=7") != std::string::npos);
+}
+
 TEST_SUITE_END();
 
 } // namespace outcomes_tests
