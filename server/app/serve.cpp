@@ -124,6 +124,7 @@ class running_server {
   void on_status(resp::server_state& clients);
   void on_members_changed(std::vector<cluster::peer_info> members);
   void on_data_loss(replica_id member, const std::string& evidence);
+  std::string describe_exception(const std::exception& error);
   void on_removed();
   void on_script_stall();
   void on_users_changed(const resp::user_directory& users);
@@ -248,6 +249,7 @@ cluster::peer_info running_server::describe_self() const {
 actors::server_setup running_server::setup() {
   auto host = host_;
   host.recorder = &recorder_;
+  host.describe_exception = std::bind_front(&running_server::describe_exception, this);
   // Otherwise the dashboard serves only local clients, and the peers are remote.
   const bool peers_reach_http = http_ && (is_protected(arguments_) || !arguments_.peer_tls);
   return {.self = describe_self(),
@@ -309,6 +311,15 @@ void running_server::on_data_loss(replica_id member, const std::string& evidence
     host_.fatal(fmt::format("this node has lost data ({}) and cannot record it: {}", evidence, *error));
   has_lost_data_ = true;
   loop_.stop();
+}
+
+std::string running_server::describe_exception(const std::exception& error) {
+  const auto* const damage = dynamic_cast<const disk::log_damaged*>(&error);
+  if (damage == nullptr)
+    return error.what();
+  auto text = damage->evidence();
+  update_directory([&](auto& files) { text = disk::describe_damage(files, *damage); });
+  return text;
 }
 
 void running_server::on_users_changed(const resp::user_directory& users) {

@@ -68,7 +68,29 @@ std::string forced_recovery_hint(const file_system& files) {
       directory_of(files)));
 }
 
+/// Returns nothing if the identity file and its copy are both damaged.
+std::optional<bool> knows_peers(file_system& files) {
+  try {
+    return has_peers(files, salvage_identity(files));
+  } catch (const log_damaged&) {
+    return std::nullopt;
+  }
+}
+
 } // namespace
+
+std::string describe_damage(file_system& files, const log_damaged& damage) {
+  const auto is_member = knows_peers(files);
+  if (is_member == true)
+    return damage.evidence() + ". Start this node again with its usual options: it then copies the data from "
+                               "the others, once a majority of intact nodes is running";
+  return fmt::format(
+      "{}. {}: restore a backup. Otherwise {}", damage.evidence(),
+      is_member == false
+          ? "This node knows no peer to recover from"
+          : "If a majority of its cluster is intact, start this node with an empty directory. If not",
+      forced_recovery_hint(files));
+}
 
 original_found::original_found(const std::string& directory, const std::string& address)
     : start_refused(fmt::format(
@@ -113,10 +135,8 @@ lifecycle::lifecycle(file_system& files, lifecycle_options options, instant now,
 }
 
 void lifecycle::on_log_damaged(file_system& files, const log_damaged& damage) {
-  if (!mark_damaged(files, damage.evidence()))
-    throw start_refused(
-        fmt::format("{}. This node knows no peer to recover from: restore a backup. Otherwise {}",
-                    damage.evidence(), forced_recovery_hint(files)));
+  if (!knows_peers(files).value_or(false) || !mark_damaged(files, damage.evidence()))
+    throw start_refused(describe_damage(files, damage));
 }
 
 void lifecycle::open() {

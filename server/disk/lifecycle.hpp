@@ -24,6 +24,11 @@ struct start_refused : disk_error {
   using disk_error::disk_error;
 };
 
+/// The evidence of the damage, and what the operator of this node should do. It replaces the advice in
+/// `what()`, which is meant for a replica that cannot repair itself.
+/// @throws disk_error
+std::string describe_damage(file_system& files, const log_damaged& damage);
+
 /// The directory belongs to a member that was removed from its cluster.
 struct member_removed : start_refused {
   using start_refused::start_refused;

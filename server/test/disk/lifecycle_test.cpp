@@ -42,6 +42,24 @@ TEST_CASE_FIXTURE(directory, "lifecycle: a lone node creates its directory once,
   CHECK(second.gate().unseen.empty());
 }
 
+TEST_CASE_FIXTURE(directory, "lifecycle: the advice on damage is a restart only for a node with peers") {
+  const auto node = serve();
+  const auto advice = [&] { return describe_damage(files, log_damaged("log: is damaged")); };
+  SUBCASE("alone") {
+    CHECK(advice().starts_with("log: is damaged. This node knows no peer to recover from: restore a backup"));
+  }
+  SUBCASE("with a peer") {
+    node.on_members_changed(files, {{node.identity().self, "a", "a:1"}, {replica_id{9}, "b", "b:1"}});
+    CHECK(advice().starts_with("log: is damaged. Start this node again"));
+    CHECK(advice().find("backup") == std::string::npos);
+  }
+  SUBCASE("without an identity") {
+    files.write(identity_name, 0, "damage");
+    CHECK_THROWS_WITH_AS(start(three), doctest::Contains("start this node with an empty directory"),
+                         start_refused);
+  }
+}
+
 TEST_CASE("lifecycle: a lone node starts after a power loss at any step of its creation") {
   bool was_interrupted = true;
   for (std::size_t step = 1; was_interrupted; ++step) {

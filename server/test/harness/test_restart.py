@@ -51,6 +51,32 @@ def test_status_reports_damage_that_prevents_a_start(cluster, damage):
     assert node.start(may_exit=True).await_exit() == 2
 
 
+@pytest.mark.parametrize("kind", ["log", "snapshot"])
+def test_a_leader_that_exits_on_damage_advises_the_restart_that_repairs_it(cluster, kind):
+    leader, lagging, _ = group = cluster.start(cluster.add_group("a"))
+    cluster.make_leader(leader)
+    lagging.stop()
+    count = 12  # megabytes; more than the leader keeps in memory
+    for number in range(count):
+        leader.call("SET", number, cluster.random.randbytes(1 << 20))
+    if kind == "snapshot":
+        leader.call("SAVE")
+        leader.stop()  # it would keep some entries before the snapshot for the follower
+        leader.start()
+    cluster.make_leader(leader)
+    leader.may_exit = True
+    overwrite(leader.files(kind)[-1], 500_000)
+    lagging.start()
+    assert leader.await_exit() == 70
+    [last_words] = [line for line in leader.output().splitlines() if "fatal" in line]
+    assert "damaged" in last_words and "Start this node again" in last_words and "backup" not in last_words
+
+    leader.start()
+    cluster.wait("the repair", lambda: "rejoined with id" in leader.output())
+    cluster.await_group(group)
+    assert cluster.wait("the data", lambda: leader.call("DBSIZE")) == count
+
+
 def test_save_replaces_a_deleted_snapshot(cluster):
     node, peer, _ = cluster.start(cluster.add_group("a"))
     node.call("SAVE")
