@@ -30,9 +30,10 @@ bool reply::end_command(std::size_t offset) {
   has_lost_output_ = true;
   wasted_bytes_ += buffer_.size() - offset;
   truncate(offset);
-  error(std::exchange(lacks_memory_, false)
-            ? std::string(no_memory_error)
-            : fmt::format("ERR reply exceeds max-reply-size ({} bytes)", limit_));
+  error(std::exchange(lacks_memory_, false) ? std::string(no_memory_error)
+                                            : fmt::format("ERR reply exceeds max-reply-size ({} bytes). Read "
+                                                          "the data in parts, or pipeline without MULTI.",
+                                                          limit_));
   return false;
 }
 

@@ -22,8 +22,10 @@ apply_limits default_limits_for(std::uint64_t node_bytes) {
 }
 
 std::string limit_error(const apply_limits& limits, const named_limit& limit) {
-  return fmt::format("ERR request exceeds {} ({}, see TROUPE LIMITS); this command had no effect", limit.name,
-                     limits.*limit.value);
+  const auto* const remedy =
+      limit.name == reply_limit.name ? "Read the data in parts" : "Split the work into smaller requests";
+  return fmt::format("ERR request exceeds {} ({}, see TROUPE LIMITS). {}; this command had no effect",
+                     limit.name, limits.*limit.value, remedy);
 }
 
 void throw_limit_error(const apply_limits& limits, const named_limit& limit) {

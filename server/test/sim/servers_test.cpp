@@ -378,7 +378,8 @@ TEST_CASE("limits: the reply limit is local, and request limits are replicated a
         "+OK\r\n+OK\r\n");
   CHECK(execute(node_b, "SETRANGE rejected 50000 x").starts_with("-ERR request exceeds max-request-memory"));
   execute(node_b, "SETRANGE k 2000 x");
-  const std::string error = "-ERR reply exceeds max-reply-size (1024 bytes)\r\n";
+  const std::string error = "-ERR reply exceeds max-reply-size (1024 bytes). Read the data in parts, or "
+                            "pipeline without MULTI.\r\n";
   CHECK(execute(node_b, "GET k") == error);
   CHECK(execute(node_a, "MULTI\r\nSTRLEN k\r\nCOMMAND\r\nGET k\r\nEXEC")
             .ends_with("*3\r\n:2001\r\n" + error + error));

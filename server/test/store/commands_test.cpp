@@ -409,7 +409,7 @@ TEST_CASE("HyperLogLog commands estimate cardinality and reject invalid values")
 TEST_CASE("oversized replies and strings are rejected") {
   keyspace_fixture().check_transcript(R"(
     SADD s a -> 1
-    SRANDMEMBER s -9223372036854775807 -> ERR reply exceeds max-reply-size (67108864 bytes)
+    SRANDMEMBER s -9223372036854775807 -> ERR reply exceeds max-reply-size (67108864 bytes). Read the data in parts, or pipeline without MULTI.
     SETRANGE k 536870912 x -> ERR string exceeds maximum allowed size (proto-max-bulk-len)
     EXISTS k -> 0
   )");

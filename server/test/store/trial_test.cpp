@@ -130,6 +130,12 @@ TEST_CASE("a write is cheap only if its arguments bound its cost") {
   CHECK(is_tried(multi(arguments(store::max_cheap_commands + 1, "INCR n"))));
 }
 
+TEST_CASE("the error for a limit says what to do instead") {
+  CHECK(store::limit_error({}, store::reply_limit).find("Read the data in parts") != std::string::npos);
+  for (const auto& limit : {store::time_limit, store::script_time_limit, store::memory_limit})
+    CHECK(store::limit_error({}, limit).find("Split the work") != std::string::npos);
+}
+
 TEST_CASE("a write whose reply would be too large has no effect") {
   check_rejected("max-reply-size", {"GETDEL k", "SET k w GET", "SPOP s 9", "LPOP l 9", "ZPOPMIN z 9",
                                     "XREADGROUP GROUP g c NOACK STREAMS x >", "XCLAIM x g c 0 1 1 FORCE",
@@ -180,7 +186,9 @@ TEST_CASE("the reads of a transaction without writes share the reply limit, and 
   replicas nodes;
   nodes.apply(set_limit("max-reply-size", 1'024));
   CHECK(nodes.apply(multi({"GETRANGE k 1 600", "GETRANGE k 1 600", "STRLEN k"})) ==
-        fmt::format("[\"{}\" ERR reply exceeds max-reply-size (1024 bytes) 2000]", repeat("v", 600)));
+        fmt::format("[\"{}\" ERR reply exceeds max-reply-size (1024 bytes). Read the data in parts, or "
+                    "pipeline without MULTI. 2000]",
+                    repeat("v", 600)));
 }
 
 TEST_CASE("XREADGROUP with COUNT stops at a megabyte, and leaves the rest unread") {
