@@ -153,6 +153,8 @@ class engine::interpreter {
     return status;
   }
 
+  std::size_t used_bytes() const { return vm_.used_bytes(); }
+
   interpreter() {
     if (!vm_.protect([this](lua_State* lua) { create_globals(lua); }))
       throw std::bad_alloc();
@@ -295,6 +297,8 @@ bool is_library_name(std::string_view name) {
 
 engine::engine() = default;
 engine::~engine() = default;
+
+std::size_t engine::used_bytes() const { return interpreter_ ? interpreter_->used_bytes() : 0; }
 
 load_result engine::check_syntax(const source& script, environment& env) {
   load_result result;

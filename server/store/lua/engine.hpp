@@ -92,6 +92,8 @@ class engine {
   load_result load_library(const source& library, environment& env);
   /// Runs a script and appends its reply or error. Appends nothing unless the script has `finished`.
   run_status run(const invocation& request, environment& env, reply& out);
+  /// The size of the Lua heap, with the compiled code. 0 before the first script.
+  std::size_t used_bytes() const;
 
  private:
   class interpreter;

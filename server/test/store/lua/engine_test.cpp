@@ -167,4 +167,12 @@ TEST_CASE("step counts are reproducible") {
   CHECK(step_counts(first) == step_counts(second));
 }
 
+TEST_CASE_FIXTURE(engine_fixture, "the engine reports the memory that its compiled code keeps") {
+  CHECK(engine.used_bytes() == 0);
+  eval("return 1");
+  const auto before = engine.used_bytes();
+  eval("return #'" + std::string(500'000, 'x') + "'");
+  CHECK(engine.used_bytes() > before + 400'000);
+}
+
 } // namespace troupe::test::engine_test
