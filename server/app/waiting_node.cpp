@@ -118,7 +118,7 @@ std::shared_ptr<const resp::node_status> waiting_node::make_status() const {
   self.id = status->cluster.id = to_string(identity_.self);
   self.name = clients_.server().settings().name;
   self.role = "joining";
-  self.is_reachable = self.is_stalled = true;
+  self.condition = cluster::member_condition::stalled;
   const auto& settings = clients_.server().settings();
   const auto [host, port] = settings.advertised.with_defaults({.port = settings.port});
   status->cluster.endpoints = {{.id = self.id, .host = host, .port = port, .is_advertised = !host.empty()}};

@@ -29,6 +29,8 @@ constinit thread_local std::atomic<std::uint64_t> applying_term = 0;
 constinit thread_local std::atomic<std::size_t> applying_offset = 0;
 constinit thread_local std::atomic<bool> is_replaying = false;
 
+constexpr std::string_view out_of_memory = "out of memory";
+
 struct fatal_signal {
   int number;
   std::string_view name;
@@ -126,7 +128,7 @@ void on_failed_allocation() {
     set_exit_deadline(2); // That handler writes a message and exits.
     return previous_new_handler();
   }
-  report_crash("out of memory");
+  report_crash(out_of_memory);
   ::_exit(2); // as the handler of run_program() does, whose message would follow the report
 }
 
@@ -168,6 +170,8 @@ void report_crash(std::string_view cause) {
   line.append(" of term {} ({})", term, cause);
   if (!crashed_data_dir.empty() && !is_replaying.load()) {
     line.append(". Restart this node: it then applies the entry with nothing else in progress");
+  } else if (!crashed_data_dir.empty() && cause == out_of_memory) {
+    line.append(". Restart this node with more memory: its data is intact");
   } else if (!crashed_data_dir.empty()) {
     line.append(". If every node crashes at this entry, the last resort is: "
                 "troupe-admin recover {} NEWDIR --before ",

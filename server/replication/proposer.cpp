@@ -3,8 +3,9 @@
 namespace troupe::replication {
 
 proposer::deferred_requests proposer::become_ready() {
-  require(context_.is_leader() && !term_.is_ready, "only a new leader can become ready");
+  require(context_.is_leader() && !term_.is_ready, "only a new or suspended leader can become ready");
   term_.is_ready = true;
+  on_space_changed();
   return std::exchange(term_.deferred, {});
 }
 
@@ -63,7 +64,7 @@ void proposer::propose_waiting() {
 }
 
 void proposer::on_space_changed() {
-  if (is_waiting_for_space())
+  if (is_waiting_for_space() && term_.is_ready)
     propose_waiting();
 }
 

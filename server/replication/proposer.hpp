@@ -34,6 +34,8 @@ class proposer {
   bool is_ready() const { return term_.is_ready; }
   /// Returns the requests that have arrived too early. The caller passes them in again.
   deferred_requests become_ready();
+  /// Proposes and tries nothing until the next `become_ready`.
+  void suspend() { term_.is_ready = false; }
   void on_leader_changed();
 
   /// Does nothing unless this node is the leader. The sender retransmits when it learns of the new one.
@@ -56,7 +58,9 @@ class proposer {
   /// Makes Raft append an empty entry.
   void request_timestamp() { context_.out.needs_timestamp = term_.is_timestamp_requested = true; }
 
-  bool is_trial_due() const { return !term_.waiting.empty() && !is_waiting_for_space() && is_drained(); }
+  bool is_trial_due() const {
+    return !term_.waiting.empty() && term_.is_ready && !is_waiting_for_space() && is_drained();
+  }
   /// Tries a batch of the waiting writes, and proposes it for exactly that position of the log.
   /// @param time  the timestamp that its entries will have
   void run_trials(wall_time time, const trial& try_write);

@@ -21,6 +21,12 @@ settings for_sentinel(settings config) {
   return config;
 }
 
+bool awaits_events(const connection& client) {
+  return !client.subscriptions.is_empty() || client.requests.is_blocked() || client.session.tracking.is_on();
+}
+
+bool uses_data(const connection& client) { return client.usage.has_used_data || awaits_events(client); }
+
 } // namespace
 
 frontend::frontend(const settings& config, client_sockets& sockets, request_sink sink, monotonic_micros now,
@@ -139,12 +145,18 @@ void frontend::on_responses(response_batch& batch) {
 
 void frontend::on_status_update(std::shared_ptr<const node_status> status) {
   using namespace std::chrono_literals;
+  using enum cluster::member_condition::listener_rule;
   backend_.set_status(std::move(status));
   data_.peers().update_members();
-  time_cut_off_ = is_cut_off() ? time_cut_off_ + 1s : 0s;
+  const auto rule = backend_.condition().listeners();
+  const auto applied = backend_.get_cluster_status().applied_index;
+  const bool is_stuck = std::exchange(last_applied_index_, applied) == applied && rule != stay;
+  time_silent_ = is_stuck || is_cut_off() ? time_silent_ + 1s : 0s;
   // Commands wait for a leader for the request timeout, which is several times as long as an election.
-  if (time_cut_off_ > 2 * std::max<duration>(backend_.request_timeout(), 5s))
-    close_data_clients();
+  if (time_silent_ > 2 * std::max<duration>(backend_.request_timeout(), 5s))
+    close_clients(is_cut_off() ? client_limit::no_leader : client_limit::not_serving, uses_data);
+  else if (rule == leave)
+    close_clients(client_limit::not_serving, awaits_events);
 }
 
 bool frontend::is_cut_off() const {
@@ -155,11 +167,11 @@ bool frontend::is_cut_off() const {
 
 /// A client behind a load balancer tries another node only when its connection closes. Until then it would
 /// get errors, or wait in vain for elements and messages. Operators and monitoring agents stay connected.
-void frontend::close_data_clients() {
+void frontend::close_clients(client_limit reason, bool (*is_affected)(const connection&)) {
   for (const auto& [id, connection] : data_.connections()) {
-    if (!connection->is_open() || (!connection->usage.has_used_data && connection->subscriptions.is_empty()))
+    if (!connection->is_open() || !is_affected(*connection))
       continue;
-    data_.clients().record_disconnection(*connection, client_limit::no_leader);
+    data_.clients().record_disconnection(*connection, reason);
     data_.clients().end_input(*connection);
     connection->close_after_reply();
     backend_.wake(id);

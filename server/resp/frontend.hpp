@@ -102,7 +102,7 @@ class frontend {
   void check_logins();
   void announce_primary();
   bool is_cut_off() const;
-  void close_data_clients();
+  void close_clients(client_limit reason, bool (*is_affected)(const connection&));
   void send_requests();
   void flush_peers();
   void flush(client_id id);
@@ -126,7 +126,8 @@ class frontend {
   router_settings sent_settings_;
   std::optional<node_endpoint> announced_primary_;
   /// Counted in status updates, so that the time for which the process was paused does not count.
-  std::chrono::seconds time_cut_off_{0};
+  std::chrono::seconds time_silent_{0};  ///< without a leader, or halted or stalled without applying an entry
+  std::uint64_t last_applied_index_ = 0; ///< at the last periodic status
   bool is_draining_ = false;
   bool is_accepting_ = true;
 };

@@ -4,7 +4,7 @@
 #include "protocol/histogram.hpp"
 #include "protocol/state_checksum.hpp"
 #include "server/cluster/disk_level.hpp"
-#include "server/cluster/status_report.hpp"
+#include "server/cluster/member_condition.hpp"
 #include "server/resp/topology/shard_view.hpp"
 #include "server/resp/topology/topology.hpp"
 #include "server/store/read_consistency.hpp"
@@ -53,6 +53,7 @@ struct node_stats {
   save_stats saves{};
   std::int64_t last_backup_time = 0; ///< of the cluster, as Unix time in seconds; 0: none
   std::uint64_t script_memory = 0;   ///< the part of `used_memory` for scripts and functions
+  std::uint64_t lua_memory = 0;      ///< this node's Lua heap, which is not part of `used_memory`
   std::uint64_t system_memory = 0;   ///< of the machine
   /// For the whole process. All 0 in a build without jemalloc.
   struct allocator_stats {
@@ -89,8 +90,7 @@ struct cluster_status {
     std::string host;    ///< where clients reach it, without brackets; empty if unknown
     std::string role;    ///< `voter`, `learner` or `joining`
     bool is_leader = false;
-    bool is_reachable = false; ///< always true for this node
-    bool is_stalled = false;   ///< it responds, but lags and has made no progress for several seconds
+    cluster::member_condition condition;
     /// The estimated number of applied entries by which it trails the most advanced node.
     std::uint64_t lag = 0;
     std::optional<bool> checksum_matches{}; ///< compared with this node's; nullopt if unknown
@@ -101,10 +101,13 @@ struct cluster_status {
   };
   std::string name; ///< the unique cluster name
   std::string id;   ///< this node's id
+  /// Of this node. Available during a load, unlike `members`.
+  cluster::member_condition condition = cluster::member_condition::catching_up;
   std::vector<member> members;
   std::uint64_t term = 0;
   std::uint32_t version = 0;        ///< the cluster version at `applied_index`
   std::uint64_t applied_index = 0;  ///< on this node
+  log_index recent_index{};         ///< the highest that any member had applied three seconds ago
   std::uint64_t checksum_index = 0; ///< the log index of the last checksum
 
   // Latencies on this node since startup.

@@ -18,8 +18,6 @@ constexpr bool is_valid_name(std::string_view text) {
 inline constexpr std::string_view invalid_name_error =
     "ERR Client names cannot contain spaces, newlines or special characters.";
 
-inline constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
-
 /// Whether `address`, with or without a port, is a loopback address.
 bool is_loopback(std::string_view address);
 

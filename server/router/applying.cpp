@@ -69,10 +69,14 @@ void core::apply_committed() {
   clients_.serve_waiting();
 }
 
+/// A leader's trials and slot moves use its keys, so they end before a reload frees those. `try_to_lead`
+/// resumes them, unless another node has taken over by then.
 void core::on_pause_changed() {
+  if (replication_.leader.is_ready()) {
+    replication_.leader.suspend();
+    shards_.set_leading(false);
+  }
   check_memory();
-  update_loading();
-  on_status_changed();
 }
 
 void core::apply_entry(const raft::entry& entry) {
@@ -157,7 +161,7 @@ void core::on_load_begun() {
     load_rest_until_ = context_.now() + load_time();
   responses_.request_status(); // this node is unfit to lead
   loading_.on_snapshot(*state_.loading()->snapshot);
-  update_loading();
+  update_condition();
   snapshots_.update();
 }
 
@@ -173,7 +177,7 @@ void core::load_snapshot_chunk() {
     return context_.fail(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
   context_.update_time();
   if (state_.loading())
-    return update_loading();
+    return update_condition();
   if (state_.is_version_unsupported())
     return fail_on_unsupported_version();
   replication_.time.observe(state_.cluster().time());
@@ -185,11 +189,9 @@ void core::load_snapshot_chunk() {
   on_state_changed();
 }
 
-void core::update_loading() {
-  if (!loading_.update())
-    return;
-  monitor_.set_loading(loading_.status().has_value());
-  on_status_changed();
+void core::update_condition() {
+  if (monitor_.update_report(loading_.update(), memory_.is_exhausted()))
+    on_status_changed();
 }
 
 // ---- what follows from the applied state
@@ -208,9 +210,8 @@ void core::on_state_changed() {
     report_progress();
   upkeep_.on_state_changed();
   publish_members();
+  check_memory(); // first, because the writes that have waited for this leader are screened next
   try_to_lead();
-  update_loading();
-  check_memory();
   on_keys_changed();
   clients_.on_state_changed();
   if (const auto& view = shards_.monitor().view())

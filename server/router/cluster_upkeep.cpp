@@ -76,12 +76,7 @@ void cluster_upkeep::on_state_changed() {
 /// the current setting, which then can only fall.
 void cluster_upkeep::propose_node_memory() {
   const auto current = context_.state.keyspace().state().settings->node_memory();
-  auto smallest = UINT64_MAX;
-  for (const auto& node : context_.state.cluster().members()) {
-    const auto bytes = monitor_.memory_limit_of(node.id).value_or(current);
-    if (bytes > 0)
-      smallest = std::min(smallest, bytes);
-  }
+  const auto smallest = monitor_.smallest_memory(current).value_or(current);
   if (smallest <= INT64_MAX && smallest != current)
     writes_.add_own(cluster::by_node(
         cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(smallest)}}}));

@@ -106,7 +106,7 @@ void core::handle(const actors::role_changed& change) {
 }
 
 void core::try_to_lead() {
-  if (replication_.try_to_lead()) {
+  if (context_.pause == memory_pause::none && !state_.loading() && replication_.try_to_lead()) {
     upkeep_.propose_node_memory();
     shards_.set_leading(true);
   }
@@ -288,7 +288,6 @@ void core::do_housekeeping() {
     guard_.retry(*backlog_.front());
   check_memory();
   snapshots_.update();
-  update_loading();
   urgent_transfer_.check();
   tracer_.check_timeout();
   scripts_.check_kill_timeouts();
@@ -305,7 +304,7 @@ void core::do_housekeeping() {
 /// snapshot would not.
 void core::check_memory() {
   memory_.measure();
-  monitor_.set_memory_exhausted(memory_.is_exhausted());
+  update_condition();
   replication_.leader.on_space_changed();
   if (!memory_.is_exhausted() || context_.pause != memory_pause::none ||
       context_.now() < next_memory_snapshot_)

@@ -104,7 +104,7 @@ class core {
   void act_as_leader(const applied_entry& applied);
   void on_load_begun();
   void load_snapshot_chunk();
-  void update_loading();
+  void update_condition();
   void fail_on_unsupported_version();
   void on_state_changed();
   void check_name();

@@ -31,9 +31,6 @@ struct hooks {
   std::function<void(duration length, std::map<replica_id, std::string> member_names,
                      recording_callback on_done)>
       record_trace = nullptr;
-  /// Whether to reload the data before this entry, although there is enough memory. Only the simulator sets
-  /// it.
-  std::function<bool(log_index)> forces_reload = nullptr;
   /// How long loading a snapshot should take. Only the simulator sets it, where work takes no time.
   std::function<duration()> load_time = nullptr;
   /// Reports a violated invariant at the end of a step. Only the simulator sets it; if null, none is checked.

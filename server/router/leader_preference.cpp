@@ -1,6 +1,5 @@
 #include "server/router/leader_preference.hpp"
 
-#include "server/resp/monitoring/readiness.hpp"
 #include "server/store/preferred_leaders.hpp"
 
 #include <fmt/format.h>
@@ -12,6 +11,8 @@
 namespace troupe::router {
 
 namespace {
+
+using leader_rule = cluster::member_condition::leader_rule;
 
 store::preferred_leaders preference_in(const state_machine& state) {
   return {state.cluster(), *state.keyspace().state().settings};
@@ -38,8 +39,6 @@ std::string local_problem(const resp::cluster_status::member& node) {
   const auto& report = node.last_report;
   if (report.is_draining.value)
     return "is draining or shutting down";
-  if (report.is_loading)
-    return "is loading its data";
   if (node.disk != cluster::disk_level::ok)
     return "is low on disk space";
   if (report.is_memory_exhausted.value)
@@ -74,8 +73,6 @@ void leader_preference::check(const resp::cluster_status& status, wall_time log_
     writes_.send_without_session(cluster::by_node(cluster::request_transfer{std::string(*chosen)}));
     healthy_.clear(); // the next name must not be tried while this transfer is under way
   }
-  std::shift_left(recently_applied_.begin(), recently_applied_.end(), 1);
-  recently_applied_.back() = context_.state.applied();
 }
 
 void leader_preference::update_penalty(const member& node) {
@@ -101,21 +98,20 @@ bool leader_preference::is_fit(const member& node, const resp::cluster_status& s
 
 raft::leader_fitness leader_preference::fitness(const resp::node_status& status) const {
   const auto& members = status.cluster.members;
-  const bool is_loading =
-      status.loading || context_.state.loading() || context_.pause == memory_pause::halted;
-  raft::leader_fitness result{.is_unfit = is_loading || context_.pause != memory_pause::none,
-                              .is_loading = is_loading};
+  // A load can be too short to count as a condition.
+  const bool hands_over =
+      status.cluster.condition.leadership() == leader_rule::hands_over || context_.state.loading();
+  raft::leader_fitness result{.is_unfit = hands_over, .is_loading = hands_over};
   for (const auto& node : status.cluster.endpoints) {
     const auto known = std::ranges::find(members, node.id, &member::id); // none is, until the data is loaded
     if (node.id == status.cluster.id) // Raft has its own backoff in place of the penalty
       result.is_unfit |= known != members.end() && !local_problem(*known).empty();
-    else if (known == members.end() ? node.is_online && !node.is_loading : known->is_fit_to_lead)
+    else if (known == members.end() ? node.condition.serves_clients() : known->is_fit_to_lead)
       result.successors.push_back(parse_replica_id(node.id).value());
   }
-  if (is_loading && result.successors.empty()) // a full or draining node at least serves reads
+  if (hands_over && result.successors.empty()) // a full or draining node at least serves reads
     for (const auto& node : members)
-      if (node.id != status.cluster.id && node.is_reachable && !node.is_stalled &&
-          !node.last_report.is_loading && !node.last_report.is_halted.value)
+      if (node.id != status.cluster.id && node.condition.serves_clients())
         result.successors.push_back(parse_replica_id(node.id).value());
   for (const auto preference = preference_in(context_.state); const auto name : preference.names())
     if (const auto* const node = context_.state.cluster().find(name);
@@ -149,15 +145,13 @@ std::string leader_preference::session_of(const member& node) const {
 /// Says what makes the node unfit to lead, as the rest of a sentence about it. Empty if nothing does.
 std::string leader_preference::health_problem(const member& node, const resp::cluster_status& status) const {
   const auto& report = node.last_report;
-  if (!node.is_reachable)
-    return "is unreachable";
+  if (node.condition.leadership() != leader_rule::fit)
+    return std::string(node.condition.description());
   if (node.role != "voter")
     return "is not a voter yet";
   if (auto problem = local_problem(node); !problem.empty())
     return problem;
-  if (node.is_stalled)
-    return "is stalled";
-  if (node.lag > resp::max_healthy_lag || std::min(report.applied, report.stored) < recently_applied_.front())
+  if (std::min(report.applied, report.stored) < status.recent_index) // `stored` can be two seconds old
     return "has not caught up";
   for (const auto& [from, to] : status.broken_links)
     if (from == node.name || to == node.name)

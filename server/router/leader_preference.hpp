@@ -4,7 +4,6 @@
 #include "server/resp/node_status.hpp"
 #include "server/router/context.hpp"
 
-#include <array>
 #include <map>
 #include <string>
 
@@ -58,9 +57,6 @@ class leader_preference {
   /// Since when each node has been healthy. The key is its session, so that a restart between two checks
   /// counts.
   std::map<std::string, instant> healthy_;
-  /// This node's applied index at the last checks, oldest first. A peer has caught up if it has reached the
-  /// oldest, because the stored index in its report can be two seconds old.
-  std::array<log_index, 3> recently_applied_{};
   std::map<std::string, penalty> penalties_; ///< by name, so that they outlast a restart of that node
   bool is_shutting_down_ = false;
 };

@@ -83,7 +83,7 @@ void core::do_background_work() {
   const bool is_pausing = is_applying_paused();
   if (is_pausing && !backlog_.empty()) {
     loading_.add_work(finished_at - started_at);
-    update_loading();
+    update_condition();
   }
   if (std::exchange(has_had_requests_, false) && !is_pausing)
     background_rest_until_ = finished_at + rest_per_work * (finished_at - started_at);

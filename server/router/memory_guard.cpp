@@ -1,5 +1,6 @@
 #include "server/router/memory_guard.hpp"
 
+#include "server/store/limits/sizing.hpp"
 #include "server/store/write_class.hpp"
 
 #include <fmt/format.h>
@@ -9,9 +10,6 @@
 namespace troupe::router {
 
 namespace {
-
-/// What a node without memory may still add, so that a small write does not keep it from later deletions.
-constexpr std::uint64_t overdraft_limit = 1 << 20;
 
 /// Bounds what a cheap write adds, and estimates that for the effects of a script.
 std::uint64_t expected_growth(const cluster::operation& write) {
@@ -32,10 +30,6 @@ std::uint64_t expected_growth(const raft::entry& entry) {
 } // namespace
 
 bool memory_guard::admit(const raft::entry& entry) {
-  // A leader admits the entries of its term for its own memory. It also runs trials and slot moves on its
-  // keys.
-  if (context_.is_leader() && state_.applied_term() == context_.soft_state.term)
-    return true;
   set_pause(choose_pause(entry));
   return context_.pause == memory_pause::none;
 }
@@ -56,34 +50,33 @@ bool memory_guard::admit_chunk() {
 }
 
 memory_pause memory_guard::choose_pause(const raft::entry& entry) {
-  if (const auto& is_forced = context_.setup.hooks.forces_reload;
-      is_forced && state_.applied() > reloaded_at_ && !state_.is_version_unsupported() &&
-      is_forced(entry.index))
-    return memory_pause::preparing;
   if (shortage_ && budget_.level() < store::memory_level::critical)
     shortage_.reset();
   if (!is_exhausted())
     return memory_pause::none;
   track_shortage();
   const auto growth = expected_growth(entry);
-  if (growth == 0)
-    return memory_pause::none;
-  state_.limit_views();
-  while (is_exhausted() && state_.free_step()) {
+  if (growth > 0 || budget_.is_depleted()) { // give up all else first
+    state_.limit_views();
+    while (is_exhausted() && state_.free_step()) {
+    }
   }
-  // A node that is current reports its shortage, and the leader then refuses such writes. So it can afford
-  // the few that are on their way, and keeps serving.
-  if (!is_exhausted() || !(budget_.is_depleted() || context_.is_catching_up))
-    return memory_pause::none;
-  if (context_.setup.is_durable && !state_.is_version_unsupported() &&
-      context_.now() >= shortage_->next_reload_at && is_fragmented())
-    return memory_pause::preparing;
-  if (!budget_.is_depleted() || shortage_->overdraft + growth <= overdraft_limit)
-    return memory_pause::none;
-  // If clients hold the memory, only applying their writes frees it.
-  const bool is_data_to_blame =
-      context_.is_catching_up || shortage_->used_bytes > budget_.data_capacity() || is_fragmented();
-  return is_data_to_blame ? memory_pause::halted : memory_pause::none;
+  const auto decision = is_exhausted() ? decide(examine(growth)) : memory_decision::apply;
+  return decision == memory_decision::reload ? memory_pause::preparing
+         : decision == memory_decision::halt ? memory_pause::halted
+                                             : memory_pause::none;
+}
+
+shortage_facts memory_guard::examine(std::uint64_t growth) {
+  return {.is_depleted = budget_.is_depleted(),
+          .is_catching_up = context_.is_catching_up,
+          .is_fragmented = is_fragmented(),
+          .may_reload = context_.setup.is_durable && !state_.is_version_unsupported() &&
+                        context_.now() >= shortage_->next_reload_at,
+          .adds_data = growth > 0,
+          .is_overdrawn = shortage_->overdraft + growth > context_.setup.options.max_overdraft,
+          .exceeds_capacity = shortage_->used_bytes > budget_.data_capacity(),
+          .is_admitted_by_self = context_.is_leader() && state_.applied_term() == context_.soft_state.term};
 }
 
 void memory_guard::track_shortage() {
@@ -110,33 +103,31 @@ bool memory_guard::is_fragmented() {
 void memory_guard::set_pause(memory_pause next) {
   context_.pause = next;
   if (next == memory_pause::preparing) {
-    reloaded_at_ = state_.applied();
-    postpone_reload(never); // one that has not helped is not repeated
+    shortage_->next_reload_at = never; // one that has not helped is not repeated
     context_.host.log(
         actors::log_level::warning,
         fmt::format("out of memory, because the heap is fragmented: reloading the data at index {}",
-                    reloaded_at_.value));
+                    state_.applied().value));
   } else if (next == memory_pause::halted && context_.now() >= next_error_line_at_) {
     next_error_line_at_ = context_.now() + std::chrono::minutes(1);
     context_.host.log(
         actors::log_level::error,
-        fmt::format("out of memory: this node applies no entry after index {}, but still stores them and "
-                    "votes. Restart it with more memory: {}",
-                    state_.applied().value, describe_need()));
+        fmt::format(
+            "out of memory: this node is halted. It applies no entry after index {}, but still stores "
+            "them and votes. Restart it with more memory: {}",
+            state_.applied().value, describe_need()));
   }
-}
-
-void memory_guard::postpone_reload(instant until) {
-  if (shortage_) // a simulation reloads without one
-    shortage_->next_reload_at = until;
 }
 
 std::string memory_guard::describe_need() const {
   if (const auto* const load = state_.loading())
     return fmt::format("{} % of its snapshot have filled it",
                        100 * load->bytes / load->snapshot->data->size());
-  const auto used_mb = state_.keyspace().used_bytes() >> 20;
-  return fmt::format("its data so far is {} MB, which needs {} MB", used_mb, used_mb * 3 / 2 + 300);
+  constexpr std::uint64_t megabyte = 1'000'000;
+  const auto used = state_.keyspace().used_bytes();
+  return fmt::format("its data so far is {} MB, which needs {} MB. `troupe-admin status` on another node "
+                     "tells what all of it needs",
+                     used / megabyte, store::memory_needed_for(used) / megabyte + 1);
 }
 
 bool memory_guard::has_work() const {
@@ -160,7 +151,7 @@ bool memory_guard::advance() {
         actors::log_level::warning,
         "cannot reload the data, because its snapshot has failed. If the disk is full, make room on it");
     context_.pause = memory_pause::none;
-    postpone_reload(context_.now() + retry_interval);
+    shortage_->next_reload_at = context_.now() + retry_interval;
   }
   return context_.pause == memory_pause::loading;
 }

@@ -3,14 +3,15 @@
 // Delays the committed entries that would exhaust this node's memory. See server/docs/design/exhaustion.md.
 
 #include "server/router/clients/client_service.hpp"
+#include "server/router/memory_decision.hpp"
 #include "server/router/snapshot_scheduler.hpp"
 
 namespace troupe::router {
 
-/// The last resort, for a node whose heap differs from what the leader has admitted the entries for, as
-/// during a replay. If the heap is fragmented, the node reloads: it writes a snapshot, frees its keys, and
-/// loads that snapshot. If the data does not fit, the node halts: it keeps storing and voting, but applies
-/// nothing.
+/// The last resort, for entries that take more memory than the leader has admitted them for: deletions that
+/// fragment the heap, or a replay that builds another heap. Carries out a `memory_decision`. If the heap is
+/// fragmented, the node reloads: it writes a snapshot, frees its keys, and loads that snapshot. If the data
+/// does not fit, the node halts: it keeps storing and voting, but applies nothing.
 ///
 /// A reload skips no entry, so clients, subscriptions and pending requests all stay. The phase is in
 /// `context::pause`.
@@ -42,9 +43,9 @@ class memory_guard {
 
   bool is_exhausted() const { return budget_.level() == store::memory_level::exhausted; }
   memory_pause choose_pause(const raft::entry& entry);
+  shortage_facts examine(std::uint64_t growth);
   void track_shortage();
   bool is_fragmented();
-  void postpone_reload(instant until);
   std::string describe_need() const;
   void set_pause(memory_pause next);
 
@@ -53,7 +54,6 @@ class memory_guard {
   snapshot_scheduler& snapshots_;
   client_service& clients_;
   store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
-  log_index reloaded_at_; ///< the applied index at the last attempt
   std::optional<shortage> shortage_;
   instant next_error_line_at_; ///< limits the log
 };

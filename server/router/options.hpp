@@ -36,6 +36,9 @@ struct options {
   store::resource_gauges gauges = {};
   /// The bytes that this process may use, from which the cluster's default limits follow. 0: unknown.
   std::uint64_t memory_limit = 0;
+  /// The bytes that a node without memory may still add to its data, so that a small write does not keep it
+  /// from later deletions. Lowered to simulate a halt with little data.
+  std::uint64_t max_overdraft = 1 << 20;
   /// See `store::db_context::min_view_allowance`.
   std::size_t min_view_allowance = 32 << 20;
   /// A stale read includes every write that was acknowledged this long ago. It is the election timeout.

@@ -32,6 +32,7 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     shards/sharded_cluster.cpp
     shards/sharded_run.cpp
     shards/sharded_schedule.cpp
+    short_memory.cpp
     slow_uplink.cpp
     small_disks.cpp
     stale_read_workload.cpp

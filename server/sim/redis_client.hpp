@@ -108,10 +108,15 @@ inline bool is_indeterminate(std::string_view reply) {
 }
 /// Whether the command was refused because of a slow script.
 inline bool is_busy(std::string_view reply) { return reply.starts_with("-BUSY "); }
+/// Whether the command was refused because of a node's own memory, and not because of `maxmemory`.
+inline bool is_short_of_memory(std::string_view reply) {
+  return reply.starts_with("-OOM The node ") || reply.starts_with("-OOM The data does not fit");
+}
 /// Whether the reply says nothing about the data.
 inline bool is_unavailable(std::string_view reply) {
   return is_indeterminate(reply) || reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-NOSPACE") ||
-         reply.starts_with("-MASTERDOWN") || reply.starts_with("-LOADING") || is_busy(reply);
+         reply.starts_with("-MASTERDOWN") || reply.starts_with("-LOADING") || is_busy(reply) ||
+         is_short_of_memory(reply);
 }
 
 } // namespace troupe::testkit

@@ -108,6 +108,8 @@ class server_cluster : public virtual_cluster {
   void grow();
   /// Sets the least level of the node's memory budget, also after a restart. Throws for an unknown level.
   void set_memory_level(replica_id id, store::memory_level level);
+  /// The node's memory, for a test to read and change.
+  virtual_memory& memory_of(replica_id id) { return machine_of(id).memory; }
   /// Sets the name with which the node starts next. Throws if troupe-server would not accept it.
   void set_name(replica_id id, std::string name);
   /// Sets the latest cluster version that the node supports from its next start. Throws if it is 0.
@@ -174,7 +176,7 @@ class server_cluster : public virtual_cluster {
     store::user_table_ptr saved_users{};                    ///< stands for the file that troupe-server keeps
     std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
     bool has_list = true;
-    store::memory_level memory_level = store::memory_level::ok;
+    virtual_memory memory{};
     std::uint64_t volume = 0;                  ///< identifies the directory among those of all machines
     std::optional<std::string> cluster_name{}; ///< set once the node has served from this directory
   };

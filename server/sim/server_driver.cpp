@@ -3,6 +3,7 @@
 #include "server/sim/forced_recovery.hpp"
 #include "server/sim/server_chaos.hpp"
 #include "server/sim/server_nodes.hpp"
+#include "server/sim/short_memory.hpp"
 #include "server/sim/slow_uplink.hpp"
 #include "server/sim/small_disks.hpp"
 
@@ -113,8 +114,11 @@ class server_driver final : public cluster_driver {
     random_source rng(seed_, small_disk_rng_stream);
     if (rng.bernoulli(0.15))
       return check_small_disks(cluster_, rng);
-    return cluster_.ids().size() >= 3 && rng.bernoulli(0.1) ? check_slow_uplink(cluster_, rng)
-                                                            : std::vector<std::string>();
+    if (cluster_.ids().size() < 3)
+      return {};
+    if (rng.bernoulli(0.1))
+      return check_slow_uplink(cluster_, rng);
+    return rng.bernoulli(0.1) ? check_short_memory(cluster_, rng) : std::vector<std::string>();
   }
 
   void verify(run_result& result) override {

@@ -7,6 +7,7 @@
 #include "server/store/replicated_store.hpp"
 
 #include "server/sim/observed_request.hpp"
+#include "server/sim/redis_client.hpp"
 #include "server/sim/settings.hpp"
 
 #include <fmt/format.h>
@@ -18,9 +19,7 @@ namespace troupe::testkit {
 namespace {
 
 /// Whether a write was refused because of the nodes' disks or memory, which a replay does not have.
-bool lacks_room(std::string_view reply) {
-  return reply.starts_with("-NOSPACE") || reply.starts_with("-OOM The node ");
-}
+bool lacks_room(std::string_view reply) { return reply.starts_with("-NOSPACE") || is_short_of_memory(reply); }
 
 using cluster::blocking_phase;
 

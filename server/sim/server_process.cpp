@@ -102,6 +102,9 @@ actors::server_setup server_process::make_setup() {
     setup.router.initial_settings.push_back({"stale-reads", "yes"});
   if (settings.node_memory > 0)
     setup.router.memory_limit = settings.node_memory + (std::uint64_t{node_.id.value} << 20);
+  if (machine_.memory.limit > 0)
+    setup.router.memory_limit = machine_.memory.limit;
+  setup.router.max_overdraft = 0;
   setup.router.gauges = {.heap_bytes = store::counted_heap::bytes, .budget = &budget_};
   setup.router.min_view_allowance = settings.min_view_allowance;
   setup.router.checksum_interval = settings.checksum_interval;
@@ -150,11 +153,12 @@ actors::server_hooks server_process::make_hooks() {
       machine_.saved_users = users.replicated();
   };
   hooks.router.on_applying = [this](const raft::entry* entry, std::size_t, bool) {
-    if (entry != nullptr && node_.is_alive)
-      check_no_view_before_session(*entry);
+    if (entry == nullptr || !node_.is_alive)
+      return;
+    check_no_view_before_session(*entry);
+    budget_.on_applying(entry->index);
   };
-  hooks.router.forces_reload = std::bind_front(&virtual_budget::forces_reload, &budget_);
-  hooks.router.load_time = std::bind_front(&virtual_budget::load_time, &budget_);
+  hooks.router.load_time = std::bind_front(&virtual_budget::on_load, &budget_);
   hooks.router.on_violation = [this](const char* invariant, const char* detail) {
     if (node_.is_alive)
       cluster_.add_violation(fmt::format("{}: {}, on {}", invariant, detail, machine_.name));
@@ -168,6 +172,12 @@ void server_process::send_to_shard(cluster::to_shard envelope) {
     cluster_.send_to_shard_(
         node_.id, {serving_->identity().cluster_name, machine_.name, cluster_.place().peer_address(node_.id)},
         std::move(envelope));
+}
+
+std::uint64_t server_process::data_bytes() const {
+  if (!server_ || !node_.is_alive || !cluster_.running(node_.id))
+    return 0;
+  return state().loading() ? state().loading()->bytes : state().keyspace().used_bytes();
 }
 
 // ---- input from peers

@@ -48,6 +48,7 @@ class server_process final : public node_process {
   void after_step(const raft::core& core, const raft::effects& effects);
   void check_no_view_before_session(const raft::entry& entry);
   void check_mailboxes();
+  std::uint64_t data_bytes() const;
   const router::state_machine& state() const { return cluster_.state(node_.id); }
   virtual_disk& disk() const { return *node_.storage.disk; }
 
@@ -55,8 +56,9 @@ class server_process final : public node_process {
   virtual_node& node_;
   server_cluster::machine& machine_;
   std::string session_;
-  virtual_budget budget_{cluster_, cluster_.started_at_, node_.id, cluster_.settings_.memory_faults,
-                         machine_.memory_level};
+  virtual_budget budget_{cluster_,        cluster_.started_at_,
+                         node_.id,        cluster_.settings_.memory_faults,
+                         machine_.memory, [this] { return data_bytes(); }};
   virtual_link link_;
   std::optional<actors::server> server_;
   std::optional<disk::lifecycle> lifecycle_;

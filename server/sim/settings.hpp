@@ -4,6 +4,7 @@
 #include "server/resp/settings.hpp"
 #include "server/router/server_timeouts.hpp"
 #include "server/store/dispatch/command_info.hpp"
+#include "server/store/limits/memory_budget.hpp"
 #include "server/store/read_consistency.hpp"
 
 #include <cstddef>
@@ -24,12 +25,21 @@ enum class cluster_origin {
   restore,  ///< the first node's directory is a backup without keys
 };
 
-/// From the start of the cluster, each node's memory budget takes a random level in each period, and the node
-/// reloads its data now and then. Loading a snapshot takes one period.
+/// From the start of the cluster, each node's memory budget takes a random level in each period, and its heap
+/// becomes fragmented now and then. Loading a snapshot takes one period.
 struct memory_faults {
   duration length{0};
   duration period = std::chrono::seconds(1);
   std::uint64_t seed = 0;
+};
+
+/// The memory of one machine. It outlasts a restart.
+struct virtual_memory {
+  store::memory_level least_level = store::memory_level::ok;
+  /// More bytes of data than this deplete the budget. The peers learn of it at the node's next start. 0:
+  /// ample.
+  std::uint64_t limit = 0;
+  bool is_fragmented = false; ///< gaps deplete the budget, until the node loads a snapshot
 };
 
 /// The configuration of every server in a server_cluster. Sizes are in bytes.

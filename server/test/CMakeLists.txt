@@ -11,6 +11,8 @@ troupe_test_sources(test_server_units random OPTIMIZE
   store/keyspace_fixture.cpp store/keyspace_test.cpp
   store/redis_comparison_test.cpp store/tree_test.cpp)
 troupe_test_sources(test_server_units store store/*.cpp store/lua/*.cpp cluster/*.cpp replication/*.cpp disk/*.cpp)
+set_source_files_properties(cluster/member_condition_test.cpp PROPERTIES # it is compiled on its own
+  COMPILE_DEFINITIONS TROUPE_CONDITIONS_PAGE="${PROJECT_SOURCE_DIR}/server/docs/reference/conditions.md")
 troupe_test_sources(test_server_units resp PRECOMPILE caf resp/*.cpp router/*.cpp net/*.cpp)
 
 # A program of its own, because it needs the server's allocator instead of the counted heap.

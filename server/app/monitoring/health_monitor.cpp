@@ -136,8 +136,8 @@ void health_monitor::check_replication(const resp::cluster_status& status) {
                      "A pause or a shortage of CPU has the same effect",
                      total));
   for (const auto& member : status.members)
-    if (const auto text = resp::lag_warning(status, member); !text.empty())
-      warn("lag of " + member.id, 1min, text);
+    if (const auto text = resp::condition_warning(status, member); !text.empty())
+      warn(fmt::format("{} {}", member.id, member.condition.name()), 1min, text);
   for (const auto& [from, to] : status.broken_links) {
     const auto text = fmt::format("broken link: {1} receives nothing from {0}, although both are running. "
                                   "Check the log of {0}, DNS and the firewall",
@@ -154,7 +154,7 @@ void health_monitor::check_agreement(const resp::cluster_status& status) {
            fmt::format("checksum mismatch: the data of {} differs from this node's at index {}", member.name,
                        status.checksum_index));
     if (const auto& topology = member.last_report.topology.value;
-        member.is_reachable && !topology.empty() && topology != own_topology)
+        member.condition.is_reachable() && !topology.empty() && topology != own_topology)
       warn("topology of " + member.id, 10min,
            fmt::format("topology mismatch: {} has --topology {}, but this node has {}", member.name, topology,
                        own_topology));

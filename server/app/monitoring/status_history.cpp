@@ -27,7 +27,7 @@ void keep_latest(List& list, std::size_t max) {
 
 /// The same letters as in the trace viewer.
 char role_letter(const member& node) {
-  if (!node.is_reachable || node.is_stalled)
+  if (!node.condition.is_up())
     return 'x';
   return node.is_leader ? 'L' : node.role == "voter" ? 'F' : 'N';
 }
@@ -57,7 +57,7 @@ void add_member(json::json_writer& json, const member& node, const resp::cluster
   json.member("lag", node.lag);
   json.member("clients", node.last_report.clients);
   json.member("memory", node.last_report.memory);
-  json.member("is_stalled", node.is_stalled);
+  json.member("condition", node.condition.name());
   json.member("disk", to_string(node.disk));
   if (node.last_report.disk_available != UINT64_MAX)
     json.member("disk_available", node.last_report.disk_available);
@@ -89,7 +89,7 @@ void add_shard_view(json::json_writer& json, const resp::shard_view::shard& shar
     json.member("first", range.first);
     json.member("last", range.last);
   });
-  json.member("nodes", shard.nodes, [&json](const cluster::node_condition& node) {
+  json.member("nodes", shard.nodes, [&json](const cluster::reported_node& node) {
     json.member("name", node.node.name);
     json.member("host", bracketed(node.node.host));
     json.member("http_port", node.http_port);
@@ -165,7 +165,8 @@ void status_history::add_event(std::string kind, std::string text) {
 void status_history::add_sample(member_history& history, const member& current) const {
   history.latest = current;
   history.roles += role_letter(current);
-  history.reports.push_back(current.is_reachable ? current.last_report : cluster::status_report());
+  history.reports.push_back(current.condition.is_reachable() ? current.last_report
+                                                             : cluster::status_report());
   keep_latest(history.roles, max_samples);
   keep_latest(history.reports, max_samples);
 }
@@ -191,12 +192,12 @@ void status_history::detect_events(const resp::cluster_status& current) {
 void status_history::detect_events(member_history& before, const member& current) {
   if (before.latest.role != current.role && current.role == "voter")
     add_event("member", fmt::format("{} was promoted to voter", current.name));
-  if (!before.latest.is_stalled && current.is_stalled)
-    add_event("warning", fmt::format("{} is stalled", current.name));
-  if (before.latest.is_reachable && !current.is_reachable) {
-    add_event("warning", fmt::format("{} is unreachable", current.name));
+  if (current.condition != before.latest.condition &&
+      current.condition.leadership() != cluster::member_condition::leader_rule::fit)
+    add_event("warning", fmt::format("{} {}", current.name, current.condition.description()));
+  if (before.latest.condition.is_reachable() && !current.condition.is_reachable()) {
     before.became_unreachable = true;
-  } else if (before.became_unreachable && current.is_reachable) {
+  } else if (before.became_unreachable && current.condition.is_reachable()) {
     add_event("member", fmt::format("{} is reachable again", current.name));
     before.became_unreachable = false;
   }

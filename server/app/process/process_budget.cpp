@@ -4,6 +4,7 @@
 #include "server/app/process/mapping_limit.hpp"
 #include "server/app/process/resources.hpp"
 #include "server/common/process.hpp"
+#include "server/store/limits/sizing.hpp"
 
 #include <fcntl.h>
 #include <jemalloc/jemalloc.h>
@@ -41,8 +42,7 @@ class measured_budget final : public store::memory_budget {
 
   std::uint64_t spare_bytes() const override { return available_ - std::min(available_, reserve_ / 4); }
 
-  /// Leaves the reserve, and half as much for what the process needs besides its data.
-  std::uint64_t data_capacity() const override { return limit_ - reserve_ - reserve_ / 2; }
+  std::uint64_t data_capacity() const override { return store::data_capacity_for(limit_); }
 
   bool is_depleted() const override { return available_ < reserve_ / 8; }
 
@@ -68,11 +68,6 @@ class measured_budget final : public store::memory_budget {
     std::uint64_t resident = 0; ///< without mapped files
     std::uint64_t mapped = 0;   ///< private and writable, which is what `ulimit -d` counts
   };
-
-  /// The reserve holds a few copies of the largest entry. Larger nodes have larger windows.
-  static std::uint64_t reserve_for(std::uint64_t limit) {
-    return std::min(limit / 4, (128 << 20) + limit / 32);
-  }
 
   memory_level level_of(std::uint64_t bytes) const {
     const auto left = available_ - std::min(available_, bytes);
@@ -124,7 +119,7 @@ class measured_budget final : public store::memory_budget {
   const std::uint64_t host_bytes_ = host_memory();
   const std::uint64_t data_limit_ = common::process_data_limit().value_or(UINT64_MAX);
   const std::uint64_t limit_ = std::min({host_bytes_, data_limit_, group_ ? group_->limit : UINT64_MAX});
-  const std::uint64_t reserve_ = reserve_for(limit_);
+  const std::uint64_t reserve_ = store::reserve_for(limit_);
   const int statm_ = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC); ///< stays open until the process exits
 
   std::uint64_t available_ = UINT64_MAX; ///< below the nearest limit

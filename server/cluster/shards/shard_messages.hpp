@@ -7,13 +7,13 @@
 namespace troupe::cluster {
 
 /// A node as its shard's leader sees it.
-struct node_condition {
+struct reported_node {
   shard_node node;
   bool is_leader = false;
-  bool is_online = false; ///< reachable, not stalled and not loading
+  bool is_online = false; ///< see `member_condition::serves_clients`
   log_index applied = {};
   std::uint16_t http_port = 0; ///< 0: disabled
-  TROUPE_FIELDS("node_condition", node, is_leader, is_online, applied, http_port);
+  TROUPE_FIELDS("reported_node", node, is_leader, is_online, applied, http_port);
 };
 
 /// A leader sends this to all nodes of the other shards, on each change and twice per second. It describes
@@ -22,7 +22,7 @@ struct shard_status {
   term_number term;
   log_index applied;
   shard_state state;
-  std::vector<node_condition> nodes = {};
+  std::vector<reported_node> nodes = {};
   std::uint64_t keys = 0;
   std::uint64_t used_memory = 0;  ///< bytes
   std::uint64_t maxmemory = 0;    ///< bytes; 0: unlimited

@@ -59,11 +59,17 @@ groups:
         annotations:
           summary: "{{ $labels.job }} had {{ $value }} elections in 15 minutes."
       - alert: TroupeMemberLagging
-        expr: max by (namespace, job, node) (troupe_is_stalled == 1 or troupe_lag_entries > 10000)
+        expr: max by (namespace, job, node) (troupe_condition{condition=~"stalled|lagging"})
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The member {{ $labels.node }} is stalled or far behind."
+      - alert: TroupeMemberHalted
+        expr: max by (namespace, job, node) (troupe_condition{condition="halted"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The member {{ $labels.node }} is halted: restart it with more memory."
       # A node that disagrees with a majority exits, so the metric may be visible only briefly.
       - alert: TroupeChecksumMismatch
         expr: max by (namespace, job) (max_over_time(troupe_checksum_mismatch[15m])) == 1

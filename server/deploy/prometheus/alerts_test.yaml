@@ -111,8 +111,9 @@ tests:
   - name: lag is reported when it lasts
     interval: 1m
     input_series:
-      - {series: 'troupe_lag_entries{job="troupe", instance="a", node="b"}', values: 50x11 20000x20}
-      - {series: 'troupe_is_stalled{job="troupe", instance="a", node="b"}', values: 0x30}
+      - {series: 'troupe_condition{job="troupe", instance="a", node="b", condition="online"}', values: 1x11 stale}
+      - {series: 'troupe_condition{job="troupe", instance="a", node="b", condition="lagging"}', values: _x12 1x20}
+      - {series: 'troupe_condition{job="troupe", instance="a", node="c", condition="halted"}', values: 1x30}
     alert_rule_test:
       - {alertname: TroupeMemberLagging, eval_time: 20m}
       - alertname: TroupeMemberLagging
@@ -120,6 +121,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: troupe, node: b, severity: warning}
             exp_annotations: {summary: "The member b is stalled or far behind."}
+      - alertname: TroupeMemberHalted
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: troupe, node: c, severity: warning}
+            exp_annotations: {summary: "The member c is halted: restart it with more memory."}
   - name: a brief checksum mismatch stays visible
     interval: 1m
     input_series:

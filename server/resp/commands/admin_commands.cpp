@@ -57,12 +57,10 @@ void members(local_context& ctx) {
     const auto address = !member.address.empty()   ? member.address
                          : member.id == cluster.id ? local_peer_address(ctx)
                                                    : "(address unknown)";
-    ctx.reply.bulk(fmt::format("{}  {}  {}{}{}{}", member.name, address, member.role,
-                               member.is_leader ? ", leader" : "",
-                               member.is_stalled     ? ", stalled"
-                               : member.is_reachable ? ""
-                                                     : ", unreachable",
-                               checksum_suffix(member, cluster.checksum_index)));
+    ctx.reply.bulk(
+        fmt::format("{}  {}  {}{}{}{}", member.name, address, member.role, member.is_leader ? ", leader" : "",
+                    member.condition.is_ready() ? "" : fmt::format(", {}", member.condition.name()),
+                    checksum_suffix(member, cluster.checksum_index)));
   }
 }
 
@@ -90,12 +88,13 @@ void remove(local_context& ctx) {
     return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
   std::vector<std::string> working, failed;
   for (const auto& voter : voters)
-    (voter.is_reachable && !voter.is_stalled ? working : failed).push_back(voter.name);
+    (voter.condition.is_up() ? working : failed).push_back(voter.name);
   // A node that hears no majority cannot judge the others. Its write fails, unless that is about to change.
   if (working.size() == failed.size() + 1 && std::ranges::count(working, name) > 0)
-    return ctx.reply.error(fmt::format("ERR cannot remove {}: the other voters would have no majority. First "
-                                       "bring back or remove those that are unreachable or stalled: {}",
-                                       name, fmt::join(failed, ", ")));
+    return ctx.reply.error(
+        fmt::format("ERR cannot remove {}: the other voters would have no majority. First "
+                    "bring back or remove those that are unreachable, stalled or halted: {}",
+                    name, fmt::join(failed, ", ")));
   submit_and_await(ctx, cluster::remove_member{std::string(name)}, check_removal);
 }
 

@@ -20,7 +20,7 @@ namespace {
 /// The cluster-wide settings are part of the data.
 bool reject_if_loading(local_context& ctx) {
   if (ctx.server.node().loading())
-    ctx.reply.error(loading_error);
+    ctx.reply.error(ctx.server.node().condition().error());
   return ctx.server.node().loading().has_value();
 }
 

@@ -27,7 +27,7 @@ void data_role(local_context& ctx) {
     ctx.reply.bulk("slave");
     ctx.reply.bulk(primary ? primary->host : "?");
     ctx.reply.integer(primary ? primary->port : 0);
-    ctx.reply.bulk(!view.is_primary_up() ? "connect" : view.self().is_loading ? "sync" : "connected");
+    ctx.reply.bulk(!view.is_primary_up() ? "connect" : view.self().is_loading() ? "sync" : "connected");
     return ctx.reply.integer(offset);
   }
   const auto replicas = view.replicas();
@@ -155,7 +155,7 @@ void my_id(local_context& ctx) {
 // ---- failover
 
 bool is_usable_voter(const cluster_status::member& member) {
-  return member.role == "voter" && member.is_reachable && !member.is_stalled;
+  return member.role == "voter" && member.condition.is_up();
 }
 
 void check_quorum(local_context& ctx) {
@@ -177,7 +177,7 @@ void failover(local_context& ctx) {
     return;
   auto followers = ctx.server.node().get_cluster_status().members;
   std::erase_if(followers, [](const auto& member) {
-    return member.is_leader || !is_usable_voter(member) || member.last_report.is_loading;
+    return member.is_leader || !is_usable_voter(member) || !member.condition.serves_clients();
   });
   if (followers.empty() || ctx.server.settings().topology == topology::standalone)
     return ctx.reply.error("NOGOODSLAVE No suitable replica to promote");

@@ -154,7 +154,7 @@ void malloc_stats(local_context& ctx) {
 
 void memory_doctor(local_context& ctx) {
   for (const auto& member : ctx.server.node().get_cluster_status().members)
-    if (member.is_reachable && member.last_report.is_memory_exhausted.value)
+    if (member.condition.is_reachable() && member.last_report.is_memory_exhausted.value)
       return ctx.reply.verbatim(
           fmt::format("The node {} is out of memory. Writes that need memory are rejected.", member.name));
   const auto used = ctx.server.node().get_stats().used_memory;

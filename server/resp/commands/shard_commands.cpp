@@ -29,7 +29,7 @@ std::optional<cluster::hash_slot> parse_slot(local_context& ctx, std::string_vie
 
 /// A shard goes by the id of any of its nodes, by its own id, and by its name.
 std::optional<std::string> parse_shard(local_context& ctx, std::string_view id) {
-  const auto is_node = [id](const cluster::node_condition& next) { return next.node.id == id; };
+  const auto is_node = [id](const cluster::reported_node& next) { return next.node.id == id; };
   if (const auto& view = ctx.server.node().shards(); view && view->state)
     for (const auto& shard : view->shards)
       if (id == shard.name || id == cluster_node_id(shard.name, {}) ||
@@ -152,7 +152,7 @@ void read_slot(local_context& ctx) {
     op.max_keys = static_cast<std::uint64_t>(*count);
   }
   if (ctx.server.node().loading())
-    return ctx.reply.error(loading_error);
+    return ctx.reply.error(ctx.server.node().condition().error());
   submit(ctx, std::move(op));
 }
 

@@ -83,7 +83,7 @@ bool has_stale_users(const backend& node, const connection& client) {
 std::string_view unauthenticated_error(const backend& node, const settings& config) {
   if (node.users().replicated() || !config.password.empty())
     return store::noauth_error;
-  return node.loading() ? loading_error : "CLUSTERDOWN This node has not loaded the users yet";
+  return node.loading() ? node.condition().error() : "CLUSTERDOWN This node has not loaded the users yet";
 }
 
 void begin_login(connection& client) {
@@ -190,7 +190,7 @@ bool may_act_beyond_node(const backend& node, const connection& client) {
 }
 
 std::string_view outdated_users_error(const backend& node) {
-  return node.loading() ? loading_error
+  return node.loading() ? node.condition().error()
                         : "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 }
 

@@ -36,7 +36,7 @@ verdict arity(command_attempt& attempt) {
 verdict loading(command_attempt& attempt) {
   if (!attempt.server.node().loading() || attempt.has(command_flag::loading))
     return verdict::run;
-  return attempt.reject(loading_error);
+  return attempt.reject(attempt.server.node().condition().error());
 }
 
 verdict busy_script(command_attempt& attempt) {
@@ -185,6 +185,9 @@ verdict subscriber_counts(command_attempt& attempt) {
     return verdict::run;
   const auto& peers = attempt.server.peers();
   const bool changes_counts = attempt.has(command_flag::barrier);
+  if (const auto condition = attempt.server.node().condition();
+      changes_counts && condition.listeners() == cluster::member_condition::listener_rule::leave)
+    return attempt.reject(condition.error());
   return peers.is_synchronizing() || (changes_counts && peers.is_backlogged())
              ? attempt.wait_for(wait_reason::retry)
              : verdict::run;

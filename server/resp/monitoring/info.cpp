@@ -94,6 +94,7 @@ void memory_section(const info_source& source, section_writer add) {
   add.bytes("used_memory_peak", stats.peak_memory);
   add("used_memory_dataset", stats.used_memory - stats.script_memory)
       .bytes("used_memory_scripts", stats.script_memory);
+  add.bytes("used_memory_lua", stats.lua_memory);
   add.bytes("total_system_memory", stats.system_memory);
   if (source.server == nullptr || !source.server->node().loading()) // the limit is part of the data
     add.bytes("maxmemory", stats.maxmemory);
@@ -183,7 +184,7 @@ void stats_section(const info_source& source, section_writer add) {
 void add_replica_fields(const info_source& source, section_writer add) {
   const auto& view = source.view;
   const auto* const primary = view.primary();
-  const bool is_loading = view.self().is_loading;
+  const bool is_loading = view.self().is_loading();
   const bool is_up = view.is_primary_up() && !is_loading;
   add("master_host", primary ? primary->host : "?")("master_port", primary ? primary->port : 0);
   add("master_link_status", is_up ? "up" : "down");
@@ -291,10 +292,10 @@ void raft_section(const info_source& source, section_writer add) {
   add("raft_leader", leader_name(status))("raft_applied_index", status.applied_index);
   add("raft_cluster_version", status.version);
   add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
-  add("raft_unready_reason", source.server ? unready_reason(*source.server) : unready_reason(status, false));
+  add("raft_unready_reason", source.server ? unready_reason(*source.server) : unready_reason(status));
   add("raft_write_limit_reason", write_limit_reason(status));
   add("raft_leader_not_preferred_reason", status.leader_not_preferred_reason);
-  const auto problems = source.server ? find_problems(*source.server) : find_problems(status, false);
+  const auto problems = source.server ? find_problems(*source.server) : find_problems(status);
   add("raft_health", health_name(overall_health(problems)));
   for (std::size_t n = 0; n < problems.size(); ++n)
     add(fmt::format("raft_problem{}", n), problems[n].text);
@@ -306,11 +307,8 @@ void raft_section(const info_source& source, section_writer add) {
     add(fmt::format("raft_member{}", n),
         fmt::format("name={},address={},role={},state={},lag={},round_trip_usec={},sent_bytes={},"
                     "received_bytes={},dropped_messages={},disk={},checksum={}",
-                    member.name, member.address, member.role,
-                    member.is_stalled     ? "stalled"
-                    : member.is_reachable ? "online"
-                                          : "unreachable",
-                    member.is_reachable ? std::to_string(member.lag) : "?",
+                    member.name, member.address, member.role, member.condition.name(),
+                    member.condition.is_reachable() ? std::to_string(member.lag) : "?",
                     member.traffic.round_trip / std::chrono::microseconds(1), member.traffic.sent_bytes,
                     member.traffic.received_bytes, member.traffic.dropped_messages, to_string(member.disk),
                     !member.checksum_matches   ? "unknown"
@@ -324,7 +322,7 @@ void raft_section(const info_source& source, section_writer add) {
 
 std::string format_shard(const shard_summary& next) {
   const auto& nodes = next.shard.nodes;
-  const auto leader = std::ranges::find(nodes, true, &cluster::node_condition::is_leader);
+  const auto leader = std::ranges::find(nodes, true, &cluster::reported_node::is_leader);
   const auto& out = next.state.outgoing;
   const auto& in = next.state.incoming;
   const auto if_reported = [&](const auto& value) { return next.shard.status ? fmt::to_string(value) : "?"; };
@@ -340,7 +338,7 @@ std::string format_shard(const shard_summary& next) {
       next.state.completed_moves, next.state.cancelled_moves, nodes.size(), next.status.write_refusal);
 }
 
-std::string format_shard_node(const cluster::node_condition& condition, std::string_view default_host) {
+std::string format_shard_node(const cluster::reported_node& condition, std::string_view default_host) {
   const auto& node = condition.node;
   const auto host = bracketed(node.host.empty() ? default_host : node.host);
   return fmt::format(

@@ -34,8 +34,8 @@ class metric {
     return *this;
   }
   /// A constant sample that only carries its labels.
-  void info(std::string_view cluster_name, std::string_view node) const {
-    out_ += fmt::format("troupe_{}{{raft_cluster=\"{}\",node=\"{}\"}} 1\n", name_, escaped(cluster_name),
+  void info(std::string_view label, std::string_view label_value, std::string_view node) const {
+    out_ += fmt::format("troupe_{}{{{}=\"{}\",node=\"{}\"}} 1\n", name_, label, escaped(label_value),
                         escaped(node));
   }
   void operator()(const histogram& samples) const {
@@ -151,9 +151,14 @@ void add_cluster(metrics_writer& out, const cluster_status& status) {
   per_node(out.gauge("is_voter", "Whether the node is a voter."),
            [](const auto& member) { return member.role == "voter" ? 1 : 0; });
   per_node(out.gauge("peer_up", "Whether the node is reachable from this node."),
-           [](const auto& member) { return member.is_reachable ? 1 : 0; });
-  per_node(out.gauge("is_stalled", "Whether the node is reachable, but lags and makes no progress."),
-           [](const auto& member) { return member.is_stalled ? 1 : 0; });
+           [](const auto& member) { return member.condition.is_reachable() ? 1 : 0; });
+  per_node(out.gauge("is_stalled", "Whether the node is reachable, but stalled or halted."),
+           [](const auto& member) {
+             return member.condition.is_reachable() && !member.condition.is_up() ? 1 : 0;
+           });
+  const auto conditions = out.gauge("condition", "1 for the condition that the node is in.");
+  for (const auto& member : status.members)
+    conditions.info("condition", member.condition.name(), member.name);
   per_node(out.gauge("checksum_mismatch", "Whether the node's last checksum differed from this node's."),
            [](const auto& member) { return member.checksum_matches.value_or(true) ? 0 : 1; });
   per_node(
@@ -264,7 +269,7 @@ std::string metrics(server_state& server) {
   const auto status = server.node().get_cluster_status();
   metrics_writer writer;
   writer.gauge("info", "The names of this node and of its cluster.")
-      .info(status.name, server.settings().name);
+      .info("raft_cluster", status.name, server.settings().name);
   add_process(writer, server, server.node().get_stats());
   add_clients(writer, server);
   add_commands(writer, server);

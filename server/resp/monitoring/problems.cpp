@@ -19,13 +19,13 @@ constexpr std::chrono::seconds problem_window{5};
 constexpr std::string_view draining_reason = "the node is draining: CONFIG SET draining no ends that";
 
 /// The cases are in the order of `unready_reason`. The remaining ones do not make writes fail.
-problem unready_problem(const cluster_status& status, bool is_loading, std::string reason) {
+problem unready_problem(const cluster_status& status, std::string reason) {
   const auto self = std::ranges::find(status.members, status.id, &cluster_status::member::id);
-  if (is_loading || self == status.members.end() || self->role == "joining")
+  if (!status.condition.error().empty() || self == status.members.end() || self->role == "joining")
     return {std::move(reason), write_failure::not_serving, health::unavailable};
   if (!has_leader_contact(status, *self))
     return {std::move(reason), write_failure::no_leader, health::unavailable};
-  if (!status.has_caught_up)
+  if (status.condition == cluster::member_condition::catching_up)
     return {std::move(reason), write_failure::not_serving};
   if (status.is_forming)
     return {std::move(reason), write_failure::forming};
@@ -43,20 +43,15 @@ std::string stall_reason(const cluster_status& status) {
       status.longest_write_wait / std::chrono::seconds(1));
 }
 
-void add_member_problems(const cluster_status::member& member, std::vector<problem>& problems) {
+void add_member_problems(const cluster_status& status, const cluster_status::member& member,
+                         std::vector<problem>& problems) {
   const auto add = [&](std::string_view text) {
     problems.push_back({fmt::format("{} {}", member.name, text)});
   };
-  if (!member.is_reachable)
-    add("is unreachable");
-  else if (member.last_report.is_loading)
-    add("is loading its data");
-  else if (member.role == "joining")
+  if (member.role == "joining" && member.condition.is_reachable() && member.condition.error().empty())
     add("is still joining");
-  else if (member.is_stalled)
-    add("is stalled");
-  else if (member.lag > max_healthy_lag)
-    add(fmt::format("lags by {} entries", member.lag));
+  else if (!member.condition.is_ready())
+    problems.push_back({describe_condition(status, member)});
   if (member.disk != cluster::disk_level::ok)
     add(member.disk == cluster::disk_level::low ? "is low on disk space" : "has a full disk");
   if (!member.checksum_matches.value_or(true))
@@ -130,10 +125,10 @@ void add_shard_problems(server_state& server, std::vector<problem>& problems) {
 
 } // namespace
 
-std::vector<problem> find_problems(const cluster_status& status, bool is_loading) {
+std::vector<problem> find_problems(const cluster_status& status) {
   std::vector<problem> problems;
-  if (auto reason = unready_reason(status, is_loading); !reason.empty())
-    problems.push_back(unready_problem(status, is_loading, std::move(reason)));
+  if (auto reason = unready_reason(status); !reason.empty())
+    problems.push_back(unready_problem(status, std::move(reason)));
   if (auto reason = stall_reason(status); !reason.empty() && overall_health(problems) != health::unavailable)
     problems.push_back({std::move(reason), write_failure::stalled});
   if (auto reason = write_limit_reason(status); !reason.empty())
@@ -141,7 +136,7 @@ std::vector<problem> find_problems(const cluster_status& status, bool is_loading
                                                ? write_failure::maxmemory
                                                : write_failure::disk_space});
   for (const auto& member : status.members)
-    add_member_problems(member, problems);
+    add_member_problems(status, member, problems);
   for (const auto& [from, to] : status.broken_links)
     problems.push_back({fmt::format("the link {} -> {} is broken", from, to)});
   std::stable_partition(problems.begin(), problems.end(),
@@ -150,7 +145,7 @@ std::vector<problem> find_problems(const cluster_status& status, bool is_loading
 }
 
 std::vector<problem> find_problems(server_state& server) {
-  auto problems = find_problems(server.node().get_cluster_status(), server.node().loading().has_value());
+  auto problems = find_problems(server.node().get_cluster_status());
   if (server.settings().is_draining)
     problems.push_back({std::string(draining_reason)});
   if (server.settings().is_shard() && !server.node().loading())
@@ -168,9 +163,8 @@ std::vector<problem> find_problems(server_state& server) {
 }
 
 std::string unready_reason(server_state& server) {
-  return server.settings().is_draining
-             ? std::string(draining_reason)
-             : unready_reason(server.node().get_cluster_status(), server.node().loading().has_value());
+  return server.settings().is_draining ? std::string(draining_reason)
+                                       : unready_reason(server.node().get_cluster_status());
 }
 
 health overall_health(std::span<const problem> problems) {

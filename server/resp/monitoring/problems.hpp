@@ -38,7 +38,7 @@ struct problem {
 };
 
 /// The problems that affect writes come first.
-std::vector<problem> find_problems(const cluster_status& status, bool is_loading);
+std::vector<problem> find_problems(const cluster_status& status);
 /// Also includes what the node's clients experience.
 std::vector<problem> find_problems(server_state& server);
 

@@ -1,5 +1,7 @@
 #include "server/resp/monitoring/readiness.hpp"
 
+#include "server/store/limits/sizing.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,8 +15,8 @@ bool is_promotion_due(const cluster_status& status) {
   const auto voters =
       std::ranges::count_if(status.members, [](const auto& node) { return node.role == "voter"; });
   return voters % 2 == 0 || std::ranges::any_of(status.members, [&](const auto& node) {
-           return node.id != status.id && node.role == "learner" && node.is_reachable && !node.is_stalled &&
-                  !node.last_report.is_loading && node.lag <= max_healthy_lag;
+           return node.id != status.id && node.role == "learner" &&
+                  node.condition.leadership() == cluster::member_condition::leader_rule::fit;
          });
 }
 
@@ -27,7 +29,13 @@ bool is_cut_off_from_leader(const cluster_status& status, const cluster_status::
   const auto leader = std::ranges::find(status.members, true, &cluster_status::member::is_leader);
   if (leader == status.members.end())
     return true;
-  return !member.is_leader && (!hears(member, *leader) || (leader->is_reachable && !hears(*leader, member)));
+  return !member.is_leader &&
+         (!hears(member, *leader) || (leader->condition.is_reachable() && !hears(*leader, member)));
+}
+
+std::string with_remedy(std::string_view subject, cluster::member_condition condition) {
+  return fmt::format("{} {}{}{}", subject, condition.description(), condition.remedy().empty() ? "" : ": ",
+                     condition.remedy());
 }
 
 } // namespace
@@ -40,26 +48,22 @@ std::string leader_name(const cluster_status& status) {
 /// A voter forgets a silent leader by itself. The reports stop also while the leader runs a script.
 bool has_leader_contact(const cluster_status& status, const cluster_status::member& self) {
   const auto leader = std::ranges::find(status.members, true, &cluster_status::member::is_leader);
-  return leader != status.members.end() && (self.role == "voter" || leader->is_reachable);
+  return leader != status.members.end() && (self.role == "voter" || leader->condition.is_reachable());
 }
 
-std::string unready_reason(const cluster_status& status, bool is_loading) {
+std::string unready_reason(const cluster_status& status) {
   const auto& members = status.members;
   const auto self = std::ranges::find(members, status.id, &cluster_status::member::id);
-  if (is_loading)
-    return "the node is loading its data";
+  if (!status.condition.error().empty())
+    return with_remedy("the node", status.condition);
   if (self == members.end() || self->role == "joining")
     return "the node is not a member of a cluster";
   if (!has_leader_contact(status, *self))
     return "the node has no contact with a leader";
-  if (!status.has_caught_up)
-    return "the node has not caught up since its start";
+  if (!status.condition.is_ready())
+    return with_remedy("the node", status.condition);
   if (status.is_forming)
     return "the node refuses writes until the nodes in --initial-cluster have joined";
-  if (self->is_stalled)
-    return "the node is stalled: it lags and makes no progress";
-  if (self->lag > max_healthy_lag)
-    return fmt::format("the node lags by {} entries", self->lag);
   // A rolling restart must not stop the next voter before this node can stand in for it.
   if (self->role == "learner" && is_promotion_due(status))
     return "the node is about to become a voter";
@@ -68,14 +72,26 @@ std::string unready_reason(const cluster_status& status, bool is_loading) {
   return {};
 }
 
-std::string lag_warning(const cluster_status& status, const cluster_status::member& member) {
-  if (!member.is_reachable || (!member.is_stalled && member.lag <= max_healthy_lag))
+std::string describe_condition(const cluster_status& status, const cluster_status::member& member) {
+  const auto text = with_remedy(member.name, member.condition);
+  if (member.condition != cluster::member_condition::halted)
+    return text;
+  std::uint64_t data = 0;
+  for (const auto& node : status.members)
+    data = std::max(data, node.last_report.memory);
+  constexpr std::uint64_t megabyte = 1'000'000;
+  return fmt::format("{}. It has {} MB, and {} MB of data need {} MB", text,
+                     member.last_report.memory_limit / megabyte, data / megabyte,
+                     store::memory_needed_for(data) / megabyte + 1);
+}
+
+std::string condition_warning(const cluster_status& status, const cluster_status::member& member) {
+  if (member.condition.remedy().empty())
     return {};
-  if (is_cut_off_from_leader(status, member))
-    return fmt::format("replication lag: {} cannot exchange messages with a leader", member.name);
-  return member.is_stalled
-             ? fmt::format("replication lag: {} has stopped storing or applying entries", member.name)
-             : fmt::format("replication lag: {} is {} entries behind", member.name, member.lag);
+  if (member.condition.error().empty() && is_cut_off_from_leader(status, member))
+    return fmt::format("replication lag: {} {}, and cannot exchange messages with a leader", member.name,
+                       member.condition.description());
+  return "replication lag: " + describe_condition(status, member);
 }
 
 std::string write_limit_reason(const cluster_status& status) {

@@ -5,9 +5,6 @@
 
 namespace troupe::resp {
 
-/// A node that trails the most advanced one by more entries is lagging.
-inline constexpr std::uint64_t max_healthy_lag = 10'000;
-
 /// Empty if this node knows no leader.
 std::string leader_name(const cluster_status& status);
 
@@ -15,10 +12,13 @@ bool has_leader_contact(const cluster_status& status, const cluster_status::memb
 
 /// Why clients should avoid this node; empty if it is ready. The text contains no name or address, because
 /// /readyz needs no authentication.
-std::string unready_reason(const cluster_status& status, bool is_loading);
+std::string unready_reason(const cluster_status& status);
 
-/// The warning for a member that is stalled or lags, with the likely cause; empty if it is current.
-std::string lag_warning(const cluster_status& status, const cluster_status::member& member);
+/// Names the condition of a member, with its remedy, such as "beta is stalled: check its disk and its links".
+std::string describe_condition(const cluster_status& status, const cluster_status::member& member);
+
+/// The warning for a member whose condition needs the operator, with the likely cause; otherwise empty.
+std::string condition_warning(const cluster_status& status, const cluster_status::member& member);
 
 /// The number of log syncs since startup that took 2^20 µs, about a second, or more.
 inline std::uint64_t slow_syncs(const cluster_status& status) {

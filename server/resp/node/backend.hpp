@@ -46,6 +46,7 @@ class backend {
   const node_stats& get_stats() const { return status_->stats; }
   const cluster_status& get_cluster_status() const { return status_->cluster; }
   const std::optional<loading_status>& loading() const { return status_->loading; }
+  cluster::member_condition condition() const { return status_->cluster.condition; }
   /// From the latest status or `shards_changed`. Null unless the topology is `sharded`.
   const shard_view_ptr& shards() const { return shards_; }
   duration request_timeout() const { return status_->request_timeout; }

@@ -23,6 +23,7 @@ enum class client_limit : unsigned char {
   redirect_timeout,
   export_aborted,
   no_leader,
+  not_serving,
 };
 
 struct client_limit_info {
@@ -49,6 +50,7 @@ inline constexpr client_limit_info limit_infos[] = {
      "another node did not respond in time for CLIENT TRACKING REDIRECT"},
     {"export_aborted", "client_export_disconnections", "an export was aborted"},
     {"no_leader", "client_no_leader_disconnections", "this node has lost contact with a leader"},
+    {"not_serving", "client_not_serving_disconnections", "this node is halted or stalled"},
 };
 
 /// Produces at most one line per limit and interval, which covers all disconnections since the last one.

@@ -26,13 +26,13 @@ listed_shard list_own_shard(topology shape, const cluster_status& status, std::s
                            .peer_port = node->peer_port,
                            .applied_index = node->applied_index,
                            .is_self = node == &view.self(),
-                           .is_online = node->is_online,
-                           .is_loading = node->is_loading,
-                           .has_failed = node == master ? !view.is_primary_up() : !node->is_online});
+                           .is_online = node->condition.is_up(),
+                           .is_loading = node->is_loading(),
+                           .has_failed = node == master ? !view.is_primary_up() : !node->condition.is_up()});
   return shard;
 }
 
-listed_node list_other_node(const cluster::node_condition& condition, std::string_view local_address) {
+listed_node list_other_node(const cluster::reported_node& condition, std::string_view local_address) {
   const auto& node = condition.node;
   const auto peer = parse_host_port(node.peer_address).value_or(host_port{});
   return {.id = node.id,
@@ -88,8 +88,8 @@ std::optional<listed_node> find_master(std::string_view shard, const cluster_sta
   return master ? std::optional(list_other_node(*master, local_address)) : std::nullopt;
 }
 
-const cluster::node_condition* preferred_node(const shard_view::shard& shard) {
-  const auto rank = [&](const cluster::node_condition& next) {
+const cluster::reported_node* preferred_node(const shard_view::shard& shard) {
+  const auto rank = [&](const cluster::reported_node& next) {
     if (next.node.port == 0)
       return 0;
     if (next.is_leader)

@@ -40,6 +40,6 @@ std::optional<listed_node> find_master(std::string_view shard, const cluster_sta
 
 /// The node of another shard that most likely responds: its leader, unless that has fallen silent. Any node
 /// accepts writes. Returns null if no address is known.
-const cluster::node_condition* preferred_node(const shard_view::shard& shard);
+const cluster::reported_node* preferred_node(const shard_view::shard& shard);
 
 } // namespace troupe::resp

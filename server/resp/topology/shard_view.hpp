@@ -11,7 +11,7 @@ struct shard_view {
   struct shard {
     std::string name;
     /// From the latest status, or else from the directory, without a leader and offline.
-    std::vector<cluster::node_condition> nodes{};
+    std::vector<cluster::reported_node> nodes{};
     /// Null for this node's own shard while it has no name, and for another that has not reported yet.
     std::shared_ptr<const cluster::shard_status> status{};
     bool is_reachable = false; ///< its leader has reported recently; for the own shard, it has a leader

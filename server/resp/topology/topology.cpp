@@ -22,14 +22,14 @@ topology_view::topology_view(topology shape, std::string cluster_name, std::vect
 
 bool topology_view::is_primary_up() const {
   const auto* const node = primary();
-  return node &&
-         (topology_ == topology::standalone ? node->serves_clients() : node->is_leader && node->is_online);
+  return node && (topology_ == topology::standalone ? node->condition.serves_clients()
+                                                    : node->is_leader && node->condition.is_up());
 }
 
 std::vector<const node_endpoint*> topology_view::replicas() const {
   std::vector<const node_endpoint*> found;
   for (const auto& node : nodes_)
-    if (topology_ != topology::standalone && &node != primary() && node.serves_clients())
+    if (topology_ != topology::standalone && &node != primary() && node.condition.serves_clients())
       found.push_back(&node);
   return found;
 }
@@ -37,7 +37,7 @@ std::vector<const node_endpoint*> topology_view::replicas() const {
 std::vector<const node_endpoint*> topology_view::other_sentinels() const {
   std::vector<const node_endpoint*> found;
   for (const auto& node : nodes_)
-    if (&node != &self() && node.is_online && node.sentinel_port != 0)
+    if (&node != &self() && node.condition.is_up() && node.sentinel_port != 0)
       found.push_back(&node);
   return found;
 }

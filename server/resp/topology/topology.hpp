@@ -2,6 +2,8 @@
 // How the cluster presents itself to clients. INFO, ROLE, HELLO, CLUSTER and SENTINEL all report a
 // `topology_view`, so they agree. See server/docs/design/clients.md.
 
+#include "server/cluster/member_condition.hpp"
+
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -66,12 +68,12 @@ struct node_endpoint {
   std::uint64_t applied_index = 0; ///< serves as the replication offset
   bool is_leader = false;
   bool was_leader = false; ///< it is the leader, or was the last one
-  bool is_online = false;  ///< reachable, and not stalled
-  bool is_loading = false;
+  cluster::member_condition condition{};
   bool is_advertised = false;      ///< otherwise `host` is that of its peer address
   std::int64_t silent_seconds = 0; ///< since its last report, which it sends once per second
 
-  bool serves_clients() const { return is_online && !is_loading; }
+  /// What Redis clients know as loading or as synchronizing.
+  bool is_loading() const { return condition.clients() == cluster::member_condition::client_rule::loading; }
 };
 
 /// The cluster as a primary and its replicas.

@@ -13,16 +13,13 @@ constexpr std::string_view cluster_down_error =
     "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 constexpr std::string_view forming_error =
     "CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.";
-constexpr std::string_view loading_error = "LOADING Redis is loading the dataset in memory";
-constexpr std::string_view halted_error = "OOM The data does not fit into the memory of this node: use "
-                                          "another one. This command has had no effect.";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
 
-std::string_view no_effect_error(const context& node) {
-  if (node.pause == memory_pause::halted)
-    return halted_error;
-  if (node.state.loading() || node.pause != memory_pause::none)
-    return loading_error;
+std::string_view no_effect_error(const context& node, cluster::member_condition condition) {
+  if (!condition.error().empty())
+    return condition.error();
+  if (node.state.loading()) // too briefly to count as a condition
+    return cluster::loading_error;
   return node.is_forming() ? forming_error : cluster_down_error;
 }
 
@@ -68,8 +65,9 @@ void client_service::submit(cluster::store_request request) {
 }
 
 void client_service::start(pending_request request) {
-  if (context_.pause == memory_pause::halted)
-    complete(request.from, store::result::error(halted_error));
+  if (const auto condition = members_.condition();
+      condition.clients() == cluster::member_condition::client_rule::refused)
+    complete(request.from, store::result::error(condition.error()));
   else if (!store::is_read_only(request.operation))
     start_write(std::move(request));
   else if (auto* earlier = outbox_.last_write_of(request.from))
@@ -362,13 +360,14 @@ void client_service::fail_pending(instant cutoff) {
     fail(std::move(pending), may_take_effect);
   }
   for (const auto& request : reads_.take_timed_out(cutoff))
-    complete(request.from, store::result::error(no_effect_error(context_)));
+    complete(request.from, store::result::error(no_effect_error(context_, members_.condition())));
 }
 
 void client_service::fail(replication::outbox::write pending, bool may_take_effect) {
   if (!pending.timed_out)
     complete(pending.request.from,
-             store::result::error(may_take_effect ? timeout_error : no_effect_error(context_)));
+             store::result::error(may_take_effect ? timeout_error
+                                                  : no_effect_error(context_, members_.condition())));
   for (auto& request : pending.reads)
     start_read(std::move(request), pending.arrived_at);
 }

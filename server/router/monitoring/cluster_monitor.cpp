@@ -1,6 +1,7 @@
 #include "server/router/monitoring/cluster_monitor.hpp"
 
 #include "server/resp/monitoring/readiness.hpp"
+#include "server/store/limits/sizing.hpp"
 #include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
@@ -26,6 +27,7 @@ cluster_monitor::cluster_monitor(const context& node) : context_(node) {
   local_report_.memory_limit = node.setup.options.memory_limit;
   if (const auto capacity = node.setup.options.gauges.budget->data_capacity(); capacity != UINT64_MAX)
     local_report_.data_capacity.value = capacity;
+  local_report_.is_catching_up.value = true;
   local_report_.client_host = advertised.clients.host;
   local_report_.client_port = advertised.clients.port;
   local_report_.sentinel_port = advertised.sentinel_port;
@@ -39,10 +41,9 @@ cluster_monitor::cluster_monitor(const context& node) : context_(node) {
 resp::node_status cluster_monitor::status() {
   peak_memory_ = std::max<std::uint64_t>(peak_memory_, context_.state.keyspace().used_bytes());
   auto current = current_status();
-  has_been_ready_ =
-      has_been_ready_ || resp::unready_reason(current.cluster, local_report_.is_loading).empty();
-  const auto is_online_leader = [](const auto& node) { return node.is_leader && node.is_online; };
-  if (!local_report_.is_loading && std::ranges::any_of(current.cluster.endpoints, is_online_leader))
+  has_been_ready_ = has_been_ready_ || resp::unready_reason(current.cluster).empty();
+  const auto is_online_leader = [](const auto& node) { return node.is_leader && node.condition.is_up(); };
+  if (condition_.error().empty() && std::ranges::any_of(current.cluster.endpoints, is_online_leader))
     leader_link_up_at_ = context_.now();
   return current;
 }
@@ -51,10 +52,12 @@ resp::node_status cluster_monitor::current_status() const {
   const auto& state = context_.state;
   resp::cluster_status cluster{.name = context_.setup.cluster_name,
                                .id = to_string(context_.self()),
+                               .condition = condition_,
                                .members = members(),
                                .term = context_.soft_state.term.value,
                                .version = state.cluster().version(),
                                .applied_index = state.applied().value,
+                               .recent_index = recent_indexes_.front(),
                                .checksum_index = state.last_checksum().index.value,
                                .sync_latency = sync_latency_};
   cluster.endpoints = endpoints();
@@ -111,7 +114,6 @@ cluster::reception_map cluster_monitor::reception() const {
 std::vector<resp::node_endpoint> cluster_monitor::endpoints() const {
   const auto endpoint = [this](replica_id id, std::string_view address,
                                const cluster::status_report& report) {
-    const auto stall = stalls_.find(id);
     return resp::node_endpoint{.id = to_string(id),
                                .host = client_host(report, address),
                                .port = report.client_port,
@@ -120,9 +122,7 @@ std::vector<resp::node_endpoint> cluster_monitor::endpoints() const {
                                .applied_index = report.applied.value,
                                .is_leader = id == context_.soft_state.leader,
                                .was_leader = id == last_leader_,
-                               .is_online = (id == context_.self() || is_reachable(id)) &&
-                                            (stall == stalls_.end() || !stall->second.is_stalled()),
-                               .is_loading = report.is_loading,
+                               .condition = condition_of(id),
                                .is_advertised = !report.client_host.empty()};
   };
   const auto* const self = context_.state.cluster().find(context_.self());
@@ -156,6 +156,7 @@ resp::node_stats cluster_monitor::node_stats() const {
   stats.saves.last_index = context_.state.snapshots().last_snapshot().index.value;
   stats.used_memory = keyspace.used_bytes();
   stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
+  stats.lua_memory = keyspace.state().engine.used_bytes();
   stats.held_pops = keyspace.state().pops.all().size();
   stats.lazy_free_objects = keyspace.state().shared.lazy_free.size();
   const auto& counters = keyspace.state().shared.counters;
@@ -186,6 +187,7 @@ resp::cluster_status::member cluster_monitor::describe(const cluster::member& no
                 : configuration.is_learner(node.id) ? "learner"
                                                     : "joining";
   status.is_leader = context_.soft_state.leader == node.id;
+  status.condition = condition_of(node.id);
   const auto& local_checksum = context_.state.last_checksum();
   if (const auto checksum = checksums_.find(node.id);
       checksum != checksums_.end() && checksum->second.is_comparable(local_checksum))
@@ -196,13 +198,10 @@ resp::cluster_status::member cluster_monitor::describe(const cluster::member& no
     describe_self(status);
   else if (const auto peer = peers_.find(node.id); peer != peers_.end())
     describe_peer(peer->second, status);
-  if (const auto stall = stalls_.find(node.id); stall != stalls_.end())
-    status.is_stalled = status.is_reachable && stall->second.is_stalled();
   return status;
 }
 
 void cluster_monitor::describe_self(resp::cluster_status::member& status) const {
-  status.is_reachable = true;
   status.name = context_.setup.self.name; // the replicated name lags until this node's session is open
   if (context_.state.cluster().members().size() == 1)
     status.address = context_.setup.self.address; // there is no peer to update the replicated one
@@ -215,10 +214,9 @@ void cluster_monitor::describe_self(resp::cluster_status::member& status) const 
 
 void cluster_monitor::describe_peer(const peer_status& peer, resp::cluster_status::member& status) const {
   const auto applied = context_.state.applied();
-  status.is_reachable = is_reachable(peer);
   status.host = client_host(peer.report, peer.address);
   status.last_report = peer.report;
-  if (!status.is_reachable) { // assume no progress since its last report
+  if (!is_reachable(peer)) { // assume no progress since its last report
     status.lag = applied - std::min(applied, peer.report.applied);
     return;
   }
@@ -236,6 +234,103 @@ std::int64_t cluster_monitor::local_lag() const {
   return lag;
 }
 
+// ---- conditions
+
+cluster::member_condition cluster_monitor::condition_of(replica_id id) const {
+  if (id == context_.self())
+    return condition_;
+  const auto peer = peers_.find(id);
+  if (peer == peers_.end())
+    return cluster::member_condition::unreachable;
+  return {peer->second.report, {is_reachable(peer->second), is_stalled(id), peer->second.is_lagging}};
+}
+
+bool cluster_monitor::is_stalled(replica_id id) const {
+  const auto stall = stalls_.find(id);
+  return stall != stalls_.end() && stall->second.is_stalled();
+}
+
+void cluster_monitor::update_condition() {
+  condition_ = {local_report_,
+                {.is_stalled = is_stalled(context_.self()),
+                 .is_lagging = context_.state.applied() < recent_indexes_.front()}};
+}
+
+bool cluster_monitor::update_report(bool is_loading, bool is_memory_exhausted) {
+  const bool is_halted = context_.pause == memory_pause::halted;
+  const auto current =
+      std::tuple(is_loading, is_memory_exhausted, is_halted,
+                 !is_halted && context_.pause != memory_pause::none, context_.is_catching_up);
+  auto& own = local_report_;
+  auto reported = std::tie(own.is_loading, own.is_memory_exhausted.value, own.is_halted.value,
+                           own.is_reloading.value, own.is_catching_up.value);
+  if (reported == current)
+    return false;
+  reported = current;
+  update_condition();
+  report_now();
+  return true;
+}
+
+// ---- memory
+
+const cluster::status_report* cluster_monitor::report_of(replica_id id) const {
+  if (id == context_.self())
+    return &local_report_;
+  const auto peer = peers_.find(id);
+  return peer == peers_.end() ? nullptr : &peer->second.report;
+}
+
+bool cluster_monitor::has_spare_majority() const {
+  const auto& voters = context_.state.configuration().voters;
+  const auto spare = std::ranges::count_if(voters, [this](replica_id id) {
+    return condition_of(id).is_up() && !report_of(id)->is_memory_exhausted.value;
+  });
+  return 2 * spare > std::ssize(voters);
+}
+
+std::optional<std::string> cluster_monitor::exhausted_memory_error() const {
+  const auto stops_growth = [this](replica_id id, const cluster::status_report& report) {
+    return report.is_memory_exhausted.value &&
+           condition_of(id).stops_growth(report.data_capacity.value, data_bytes(), has_spare_majority());
+  };
+  auto exhausted = stops_growth(context_.self(), local_report_) ? context_.self() : no_replica;
+  for (const auto& [id, peer] : peers_)
+    if (stops_growth(id, peer.report))
+      exhausted = id;
+  return exhausted == no_replica ? std::nullopt : memory_error_of(exhausted);
+}
+
+cluster_monitor::member_capacity cluster_monitor::smallest_capacity() const {
+  member_capacity smallest{context_.self(), context_.setup.options.gauges.budget->data_capacity()};
+  for (const auto& [id, peer] : peers_)
+    if (const auto bytes = peer.report.data_capacity.value;
+        bytes > 0 && bytes < smallest.bytes && is_reachable(peer) &&
+        context_.state.cluster().find(id) != nullptr && condition_of(id).limits_data(bytes, data_bytes()))
+      smallest = {id, bytes};
+  return smallest;
+}
+
+std::optional<std::uint64_t> cluster_monitor::smallest_memory(std::uint64_t assumed) const {
+  std::optional<std::uint64_t> smallest;
+  for (const auto& member : context_.state.cluster().members()) {
+    const auto* const report = report_of(member.id);
+    const auto bytes = report ? report->memory_limit : assumed;
+    const auto capacity = report ? report->data_capacity.value : store::data_capacity_for(assumed);
+    if (bytes > 0 && condition_of(member.id).limits_data(capacity, data_bytes()))
+      smallest = std::min(bytes, smallest.value_or(bytes));
+  }
+  return smallest;
+}
+
+std::optional<std::string> cluster_monitor::memory_error_of(replica_id id) const {
+  const auto* const member = context_.state.cluster().find(id);
+  if (member == nullptr)
+    return std::nullopt;
+  return fmt::format("OOM The node {} is out of memory, so the data cannot grow; this command had no effect",
+                     member->name);
+}
+
 // ---- reports
 
 void cluster_monitor::check() {
@@ -247,6 +342,7 @@ void cluster_monitor::check() {
   if (const auto& find_obstacle = context_.setup.hooks.find_restart_obstacle)
     local_report_.obstacle.value = find_obstacle();
   detect_stalls();
+  update_condition();
   links_.observe(reception(), context_.now());
   context_.out.status_broadcast = {current_report(), context_.state.last_checksum()};
 }
@@ -261,11 +357,6 @@ void cluster_monitor::report_now() {
 /// can tell clients the other's address.
 void cluster_monitor::introduce_to(replica_id peer) {
   context_.out.notices.push_back({peer, current_report()});
-}
-
-void cluster_monitor::set_loading(bool is_loading) {
-  local_report_.is_loading = is_loading;
-  report_now();
 }
 
 void cluster_monitor::set_snapshotting(bool is_active) {
@@ -283,44 +374,9 @@ void cluster_monitor::on_snapshot_ended(bool is_stored) {
   context_.responses.request_status(); // SAVE may be waiting
 }
 
-void cluster_monitor::set_memory_exhausted(bool is_exhausted) {
-  const auto current = std::tuple(is_exhausted, context_.pause == memory_pause::halted);
-  if (auto reported = std::tie(local_report_.is_memory_exhausted.value, local_report_.is_halted.value);
-      reported != current) {
-    reported = current;
-    report_now();
-  }
-}
-
 void cluster_monitor::set_slow_term(term_number term) {
   local_report_.slow_term.value = term;
   slow_term_ends_at_ = context_.now() + std::chrono::minutes(2); // a peer that restarts takes it for news
-}
-
-std::optional<std::string> cluster_monitor::exhausted_memory_error() const {
-  auto exhausted = local_report_.is_memory_exhausted.value ? context_.self() : no_replica;
-  for (const auto& [id, peer] : peers_)
-    if (peer.report.is_memory_exhausted.value && !peer.report.is_halted.value && is_reachable(peer))
-      exhausted = id;
-  return exhausted == no_replica ? std::nullopt : memory_error_of(exhausted);
-}
-
-cluster_monitor::member_capacity cluster_monitor::smallest_capacity() const {
-  member_capacity smallest{context_.self(), context_.setup.options.gauges.budget->data_capacity()};
-  for (const auto& [id, peer] : peers_)
-    if (const auto bytes = peer.report.data_capacity.value;
-        bytes > 0 && bytes < smallest.bytes && !peer.report.is_halted.value && is_reachable(peer) &&
-        context_.state.cluster().find(id) != nullptr)
-      smallest = {id, bytes};
-  return smallest;
-}
-
-std::optional<std::string> cluster_monitor::memory_error_of(replica_id id) const {
-  const auto* const member = context_.state.cluster().find(id);
-  if (member == nullptr)
-    return std::nullopt;
-  return fmt::format("OOM The node {} is out of memory, so the data cannot grow; this command had no effect",
-                     member->name);
 }
 
 cluster::status_report cluster_monitor::current_report() const {
@@ -345,6 +401,8 @@ void cluster_monitor::detect_stalls() {
     if (is_reachable(peer))
       reachable.emplace(id, progress(peer.report));
   }
+  std::shift_left(recent_indexes_.begin(), recent_indexes_.end(), 1);
+  recent_indexes_.back() = highest;
   std::erase_if(stalls_, [&](const auto& stall) { return !reachable.contains(stall.first); });
   for (const auto& [id, index] : reachable)
     stalls_[id].observe(index, highest);
@@ -362,17 +420,18 @@ void cluster_monitor::detect_stalls() {
 bool cluster_monitor::on_report(replica_id from, const std::string& address,
                                 const cluster::status_report& report) {
   const bool is_new = !is_reachable(from);
-  const auto conditions = [](const cluster::status_report& status) {
-    return std::tuple(status.is_loading, status.is_draining.value, status.is_memory_exhausted.value,
-                      status.is_halted.value);
+  const auto summary = [&] {
+    return std::tuple(condition_of(from), is_draining(from),
+                      is_reachable(from) && peers_.at(from).report.is_memory_exhausted.value);
   };
-  const bool has_changed = is_new || conditions(report) != conditions(peers_.at(from).report);
+  const auto before = summary();
   const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
-  peers_.insert_or_assign(from, peer_status{address, report, context_.now() + reachability_timeout,
-                                            entries_ahead, context_.now()});
+  peers_.insert_or_assign(from,
+                          peer_status{address, report, context_.now() + reachability_timeout, entries_ahead,
+                                      context_.now(), report.applied < recent_indexes_.front()});
   if (is_new) // the reply also tells the peer that it is heard
     introduce_to(from);
-  return has_changed;
+  return summary() != before;
 }
 
 bool cluster_monitor::is_reachable(replica_id id) const {
@@ -462,14 +521,6 @@ std::optional<std::string> cluster_monitor::find_checksum_mismatch() const {
 
 std::string cluster_monitor::observed_address(replica_id id) const {
   return is_reachable(id) ? peers_.at(id).address : std::string();
-}
-
-std::optional<std::uint64_t> cluster_monitor::memory_limit_of(replica_id id) const {
-  if (id == context_.self())
-    return local_report_.memory_limit;
-  if (const auto peer = peers_.find(id); peer != peers_.end())
-    return peer->second.report.memory_limit;
-  return std::nullopt;
 }
 
 } // namespace troupe::router

@@ -5,6 +5,7 @@
 #include "server/cluster/stall_detector.hpp"
 #include "server/router/context.hpp"
 
+#include <array>
 #include <map>
 
 namespace troupe::router {
@@ -28,8 +29,10 @@ class cluster_monitor {
   /// Tells the reachable peers of a change that cannot wait for the periodic report.
   void report_now();
 
-  /// Returns whether the peer has become reachable, or has begun or ceased to load, to drain or to lack
-  /// memory.
+  /// This node's condition, as of the last `check` or change of its report.
+  cluster::member_condition condition() const { return condition_; }
+
+  /// Returns whether the peer's condition has changed, or it has begun or ceased to drain or to lack memory.
   /// @param address  the sender's peer address
   bool on_report(replica_id from, const std::string& address, const cluster::status_report& report);
   void on_checksum(replica_id from, const state_checksum& checksum) { checksums_[from] = checksum; }
@@ -38,8 +41,10 @@ class cluster_monitor {
   bool is_reachable(replica_id id) const;
   /// The peer address from which a peer reports; empty if it is unreachable.
   std::string observed_address(replica_id id) const;
-  /// The memory limit in a member's last report, if there is a report.
-  std::optional<std::uint64_t> memory_limit_of(replica_id id) const;
+  /// The memory from which the default limits follow: that of the smallest member which limits the data.
+  /// Returns nullopt if no such member's memory is known.
+  /// @param assumed  for a member that has sent no report; 0: unknown
+  std::optional<std::uint64_t> smallest_memory(std::uint64_t assumed) const;
   /// Whether the peer's last report says that it is draining or shutting down.
   bool is_draining(replica_id id) const;
   /// Whether the member may be running. False only if the leader does not hear it either, because this node
@@ -47,8 +52,7 @@ class cluster_monitor {
   bool may_be_running(replica_id id) const;
   bool is_peer_snapshotting() const;
   void on_leader_changed();
-  /// The error for a write that adds data, if a reachable member has no memory for that. One that has halted
-  /// does not count, here or for the capacity: no deletion would reach it.
+  /// The error for a write that adds data, if the exhausted memory of a member stops all growth.
   std::optional<std::string> exhausted_memory_error() const;
   /// The error that names this node as out of memory, if it is a member.
   std::optional<std::string> memory_error_of(replica_id id) const;
@@ -56,14 +60,16 @@ class cluster_monitor {
     replica_id member;
     std::uint64_t bytes;
   };
-  /// The least `store::memory_budget::data_capacity` of this node and the reachable members.
+  /// The least `store::memory_budget::data_capacity` of this node and the reachable members that limit the
+  /// data.
   member_capacity smallest_capacity() const;
-  void set_memory_exhausted(bool is_exhausted);
+  /// Brings the flags behind this node's condition up to date, and reports a change to the peers at once.
+  /// Returns whether there was one.
+  bool update_report(bool is_loading, bool is_memory_exhausted);
   void set_snapshotting(bool is_active);
   /// Call when a snapshot of this node has been stored, or has failed.
   void on_snapshot_ended(bool is_stored);
   const resp::save_stats& saves() const { return saves_; }
-  void set_loading(bool is_loading);
   /// See `status_report::slow_term`.
   void set_slow_term(term_number term);
   void set_heard_shards(std::vector<std::string> names) {
@@ -87,9 +93,17 @@ class cluster_monitor {
     /// report's age as lag.
     std::int64_t entries_ahead;
     instant heard_at;
+    bool is_lagging; ///< when the report arrived
   };
 
   bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
+  cluster::member_condition condition_of(replica_id id) const;
+  bool is_stalled(replica_id id) const;
+  void update_condition();
+  /// Null if the member has sent none.
+  const cluster::status_report* report_of(replica_id id) const;
+  bool has_spare_majority() const;
+  std::uint64_t data_bytes() const { return context_.state.keyspace().used_bytes(); }
   resp::node_stats node_stats() const;
   resp::cluster_status::member describe(const cluster::member& node) const;
   void describe_self(resp::cluster_status::member& status) const;
@@ -113,6 +127,8 @@ class cluster_monitor {
   cluster::link_monitor links_;
   bool has_been_ready_ = false;
   cluster::status_report local_report_;
+  cluster::member_condition condition_ = cluster::member_condition::catching_up;
+  std::array<log_index, 4> recent_indexes_{}; ///< the highest applied one at the last checks, oldest first
   instant slow_term_ends_at_;
   replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
   histogram sync_latency_;

@@ -61,7 +61,7 @@ void loading_monitor::follow_reload() {
 bool loading_monitor::update() {
   if (context_.pause == memory_pause::halted && !context_.state.loading()) { // no wait will help its clients
     load_.reset();
-    return std::exchange(was_loading_, false);
+    return false;
   }
   if (context_.pause != memory_pause::none)
     follow_reload();
@@ -80,7 +80,7 @@ bool loading_monitor::update() {
     load_->logged_at = context_.now();
     log_progress();
   }
-  return std::exchange(was_loading_, load_.has_value()) != load_.has_value();
+  return load_.has_value();
 }
 
 std::optional<resp::loading_status> loading_monitor::status() const {

@@ -15,8 +15,8 @@ class loading_monitor {
   void on_snapshot(const raft::snapshot& snapshot);
   /// Call after applying entries, and after work for which they wait.
   void add_work(duration time);
-  /// Call once per second, and whenever the state may have advanced. Returns true if loading has begun or
-  /// ended since the last call.
+  /// Call once per second, and whenever the state may have advanced. Returns whether a long load is in
+  /// progress.
   bool update();
   /// Returns nullopt unless a long load is in progress.
   std::optional<resp::loading_status> status() const;
@@ -38,7 +38,6 @@ class loading_monitor {
   std::optional<long_load> load_;
   duration replay_time_{0}; ///< spent catching up, since the last rest
   instant last_work_at_;
-  bool was_loading_ = false;
 };
 
 } // namespace troupe::router

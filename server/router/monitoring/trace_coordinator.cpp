@@ -28,8 +28,9 @@ void trace_coordinator::start(const resp::trace_request& request, const resp::cl
   for (const auto& node : cluster.members) {
     const auto id = parse_replica_id(node.id).value_or(no_replica);
     participants_.push_back(
-        {id, node.name, node.is_reachable ? std::nullopt : std::optional<std::string>("unreachable")});
-    if (node.is_reachable && id != context_.self())
+        {id, node.name,
+         node.condition.is_reachable() ? std::nullopt : std::optional<std::string>("unreachable")});
+    if (node.condition.is_reachable() && id != context_.self())
       context_.out.notices.push_back({id, record});
   }
   on_notice(context_.self(), record);

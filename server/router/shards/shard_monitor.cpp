@@ -35,7 +35,7 @@ bool is_from_leader(const cluster::shard_status& status, const cluster::shard_co
 /// Whether the sender's directory lacks the address of the leader that `own` names.
 bool misses_leader(const cluster::shard_status& sender, const cluster::shard_status& own) {
   const auto* const entry = sender.state.find(own.state.name);
-  const auto leader = std::ranges::find_if(own.nodes, &cluster::node_condition::is_leader);
+  const auto leader = std::ranges::find_if(own.nodes, &cluster::reported_node::is_leader);
   return entry != nullptr && leader != own.nodes.end() &&
          std::ranges::find(entry->nodes, leader->node.peer_address, &cluster::shard_node::peer_address) ==
              entry->nodes.end();
@@ -222,7 +222,7 @@ void shard_monitor::update_nodes() {
   std::set<std::string> heard;
   for (const auto& member : members_.members()) {
     const auto& latest = member.last_report;
-    if (member.is_reachable)
+    if (member.condition.is_reachable())
       heard.insert(latest.heard_shards.value.begin(), latest.heard_shards.value.end());
     auto address = parse_host_port(member.address).value_or(host_port{});
     if (const auto port = context_.setup.advertised.peer_port;
@@ -232,7 +232,7 @@ void shard_monitor::update_nodes() {
         {{resp::cluster_node_id(context_.setup.cluster_name, member.id), member.name,
           address.port == 0 ? std::string() : to_string(address), member.host, latest.client_port},
          member.is_leader,
-         member.is_reachable && !member.is_stalled && !latest.is_loading,
+         member.condition.serves_clients(),
          latest.applied,
          latest.http_port});
   }

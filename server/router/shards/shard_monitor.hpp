@@ -96,7 +96,7 @@ class shard_monitor {
   resp::shard_view_ptr view_;
   bool is_view_stale_ = true;
 
-  std::vector<cluster::node_condition> nodes_;
+  std::vector<cluster::reported_node> nodes_;
   std::vector<std::string> heard_by_members_; ///< see `heard_shards`; sorted
   bool are_nodes_stale_ = true;
   requirements requirements_;

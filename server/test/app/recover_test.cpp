@@ -119,7 +119,7 @@ TEST_CASE("recover: a write that crashes its trial never enters the log" * docte
   CHECK(redis_client(node.port()).call("EXISTS big") == ":0");
 }
 
-TEST_CASE("recover: the logged command rescues a server that an entry crashes at every start" *
+TEST_CASE("recover: an entry that needs more memory is said to, and can be left out" *
           doctest::skip(is_sanitized)) {
   const std::string limit_memory = "ulimit -d 400000;";
   const std::vector<std::string> wrapper{"/bin/sh", "-c", limit_memory + "exec \"$0\" \"$@\""};
@@ -135,7 +135,7 @@ TEST_CASE("recover: the logged command rescues a server that an entry crashes at
   const auto at = node.lines.back().find("crashed while applying");
   REQUIRE_MESSAGE(at != std::string::npos, node.lines.back());
   const auto report = node.lines.back().substr(at);
-  CHECK(report.find("(out of memory)") != report.npos);
+  CHECK(report.ends_with("(out of memory). Restart this node with more memory: its data is intact"));
 
   node.start({}, wrapper);
   CHECK(node.wait() == "exited with status 2");
@@ -143,8 +143,8 @@ TEST_CASE("recover: the logged command rescues a server that an entry crashes at
   const auto backup = fmt::format("backup {} {}", node.data_dir(), recovered.data_dir());
   CHECK(run_admin_command(backup, limit_memory).contains(report));
 
-  auto command = report.substr(report.find("recover "));
-  command.replace(command.find("NEWDIR"), 6, recovered.data_dir());
+  const auto index = std::stoull(report.substr(report.find("entry ") + 6));
+  const auto command = fmt::format("recover {} {} --before {}", node.data_dir(), recovered.data_dir(), index);
   const auto result = run_admin_command(command, limit_memory);
   REQUIRE_MESSAGE(result.status == 0, result.output);
   CHECK(result.contains("db 0  SETRANGE big\n"));

@@ -1,9 +1,11 @@
 """Nodes that run out of memory while they apply committed entries (server/docs/design/exhaustion.md)."""
+import contextlib
+import threading
 import time
 
 import pytest
 
-from client import Refusal, command
+from client import Refusal, bulks, command
 from survival import limits
 
 MIB = 1 << 20
@@ -45,6 +47,69 @@ class Fragmenter:
         deleted = self.keys * 87 // 100_000 * 1000
         pipeline(self.leader, [command("DEL", *(f"small{n}" for n in range(first, first + 100))) for first in range(0, deleted, 100)])
         self.keys += fill(self.leader, "large", 7000, self.target) - deleted
+
+
+class PackedHashes:
+    """Fills the default maxmemory with hashes, each one allocation. A deletion copies a hash to a smaller size class."""
+    FIELDS, FIELDS_PER_PASS = 26, 4
+
+    def __init__(self, cluster, node):
+        self.cluster, self.node, self.passes, self.keys = cluster, node, 0, range(0)
+        cluster.wait("the default of maxmemory", lambda: 0 < node.number("maxmemory") < 3000 * MIB)
+        self.maxmemory = node.number("maxmemory")
+        pairs = [word for field in range(self.FIELDS) for word in (f"f{field:02}", "v" * 60)]
+        while node.number("used_memory") < 0.99 * self.maxmemory:
+            self.send("HSET", range(len(self.keys), len(self.keys) + 1000), pairs)
+            self.keys = range(len(self.keys) + 1000)
+        for member in node.group:
+            cluster.wait("a snapshot", lambda: member.call("SAVE"))
+
+    def send(self, name, keys, words):
+        """Repeats the commands, which are idempotent, while the nodes reload."""
+        head, tail = b"*%d\r\n%b" % (2 + len(words), bulks([name])), bulks(words)
+        commands = [b"%b$8\r\n%08d\r\n%b" % (head, key, tail) for key in keys]
+        self.cluster.wait(name, lambda: pipeline(self.node, commands) is None, seconds=120)
+
+    def shrink(self, keys, until=lambda: False):
+        fields = [f"f{self.passes * self.FIELDS_PER_PASS + field:02}" for field in range(self.FIELDS_PER_PASS)]
+        self.passes, self.shrunk = self.passes + 1, keys
+        for first in range(0, len(keys), 1000):
+            if until():
+                return
+            self.send("HDEL", keys[first:first + 1000], fields)
+
+    def shrink_oldest(self, passes):
+        keys = self.keys
+        for _ in range(passes):
+            self.shrink(keys := keys[:len(keys) * 85 // 100])
+
+    def shrink_at_random(self, until=lambda: False):
+        keys = self.keys
+        for _ in range(4):
+            self.shrink(keys := self.cluster.random.sample(keys, len(keys) * 85 // 100), until)
+
+    def check(self, node):
+        assert self.cluster.wait("the data", lambda: node.call("DBSIZE"), seconds=300) == len(self.keys)
+        for key in self.shrunk[0], self.shrunk[-1]:
+            assert node.call("HLEN", f"{key:08}") == self.FIELDS - self.passes * self.FIELDS_PER_PASS
+
+
+@contextlib.contextmanager
+def crawling(cluster, node):
+    """Lets the node run for a fiftieth of the time, so that a short condition lasts."""
+    has_ended = threading.Event()
+
+    def throttle():
+        while not has_ended.wait(0.004):
+            node.pause()
+            time.sleep(0.2)
+            node.resume()
+    thread = cluster.in_background(throttle)
+    try:
+        yield
+    finally:
+        has_ended.set()
+        thread.join()
 
 
 def leave_fragmenting_log(cluster, kind, programs=None):
@@ -113,11 +178,53 @@ def test_a_node_reloads_without_a_leader(cluster):
     assert alone.output().count(RELOAD) == 1
 
 
-def test_a_node_starts_on_a_fragmenting_log_of_the_previous_release(cluster, old_release):
-    node, keys = leave_fragmenting_log(cluster, "ulimit", old_release)
+def leave_log_of_deletions(cluster, size, passes, programs=None):
+    [node] = cluster.add_group("a", numbers=[1])
+    limit(cluster, node, "ulimit", size * MIB)
+    node.programs = programs or cluster.programs
+    data = PackedHashes(cluster, *cluster.start([node]))
+    data.shrink_oldest(passes)
+    node.stop()
+    return node, data
+
+
+@pytest.mark.parametrize("size, passes", [(1024, 4), pytest.param(4096, 1, marks=pytest.mark.large)])
+@pytest.mark.xdist_group("syncs")
+def test_a_node_restarts_although_its_deletions_allocate(cluster, size, passes):
+    node, data = leave_log_of_deletions(cluster, size, passes)
+    data.check(node.start())
+    assert RELOAD in node.output()
+
+
+def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster, old_release):
+    node, data = leave_log_of_deletions(cluster, 1024, 4, old_release)
+    assert node.start(may_exit=True).await_exit() != 0
     node.programs = cluster.programs
+    data.check(node.start())
+
+
+@pytest.mark.parametrize("numbers", [[1], pytest.param([1, 2, 3], marks=pytest.mark.large)], ids=["one node", "three nodes"])
+def test_running_nodes_survive_deletions_that_allocate(cluster, numbers):
+    group = cluster.add_group("a", numbers=numbers)
+    for node in group:
+        limit(cluster, node, "ulimit", 1024 * MIB)
+    data = PackedHashes(cluster, cluster.start(group)[0])
+    data.shrink_at_random()
+    for node in group:
+        data.check(node)
+        assert RELOAD in node.output()
+        cluster.wait("a write", lambda: node.call("HSET", "00000000", "f25", "new") == 0)
+
+
+def test_deleting_half_of_a_full_node_causes_no_reload(cluster):
+    [node] = cluster.add_group("a", numbers=[1])
+    limit(cluster, node, "ulimit", 700 * MIB)
+    data = PackedHashes(cluster, *cluster.start([node]))
+    data.send("DEL", data.keys[::2], [])
+    node.stop()
     node.start()
-    assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
+    assert cluster.wait("the data", lambda: node.call("DBSIZE")) == len(data.keys) // 2
+    assert RELOAD not in node.output()
 
 
 @pytest.mark.large
@@ -155,6 +262,12 @@ def test_a_paused_follower_catches_up_and_keeps_its_clients(cluster, kind):
         leader.call("PUBLISH", "news", "hello")
         leader.call("RPUSH", "jobs", "job")
         follower.resume()
+        cluster.wait("the reload", lambda: RELOAD in follower.output())
+        with crawling(cluster, follower):
+            for _ in range(20):
+                assert leader.call("SET", "other seat", "taken") == b"OK"
+                time.sleep(0.05)
+        leader.call("DEL", "other seat")
         assert subscriber.link.read_response() == [b"message", b"news", b"hello"]
         assert worker.link.read_response() == [b"jobs", b"job"]
         assert watcher.pipeline([command("MULTI"), command("DEL", "seat"), command("EXEC")]) == [1]
@@ -163,8 +276,8 @@ def test_a_paused_follower_catches_up_and_keeps_its_clients(cluster, kind):
     cluster.compare_checksums(leader)
 
 
-@pytest.mark.parametrize("source, error", [("log", "OOM The data does not fit"), ("snapshot", "LOADING")])
-def test_a_node_whose_data_does_not_fit_keeps_voting_and_says_what_it_needs(cluster, source, error):
+@pytest.mark.parametrize("source", ["log", "snapshot"])
+def test_a_node_whose_data_does_not_fit_keeps_voting_and_says_what_it_needs(cluster, source):
     leader, other, small = cluster.start(cluster.add_group("a", "--maxmemory=1gb"))
     cluster.make_leader(leader)
     keys = fill(leader, "key", 7000, 450 * MIB)
@@ -175,7 +288,7 @@ def test_a_node_whose_data_does_not_fit_keeps_voting_and_says_what_it_needs(clus
     limit(cluster, small, "ulimit", 400 * MIB)
     small.start()
     cluster.wait("the node to halt", lambda: "Restart it with more memory" in small.output())
-    with pytest.raises(Refusal, match=f"^{error}"):
+    with pytest.raises(Refusal, match="^OOM The data does not fit"):
         small.call("GET", "key0")
     leader.kill()
     cluster.wait("a deletion", lambda: other.call("DEL", "key0") >= 0)

@@ -17,6 +17,8 @@ std::string value_of(const std::string& text, const std::string& name) {
   return at == text.npos ? "" : text.substr(begin, text.find('\n', begin) - begin);
 }
 
+using condition = cluster::member_condition;
+
 } // namespace
 
 TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
@@ -24,7 +26,7 @@ TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
   status.id = "2";
   status.members.resize(2);
   auto &leader = status.members[0], &self = status.members[1];
-  const auto reason = [&] { return resp::unready_reason(status, false); };
+  const auto reason = [&] { return resp::unready_reason(status); };
   CHECK(reason() == "the node is not a member of a cluster");
   self.id = "2";
   self.role = "learner";
@@ -32,18 +34,20 @@ TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
   leader.role = "voter";
   leader.is_leader = true;
   CHECK(reason() == "the node has no contact with a leader");
-  leader.is_reachable = true;
-  CHECK(reason() == "the node has not caught up since its start");
-  status.has_caught_up = true;
-  self.lag = resp::max_healthy_lag;
+  leader.condition = condition::online;
+  CHECK(reason() == "the node is catching up after its start");
+  status.condition = condition::online;
   CHECK(reason() == "");
   status.is_awaiting_links = true;
   CHECK(reason().starts_with("the node cannot yet exchange messages with every voter"));
-  CHECK(resp::unready_reason(status, true) == "the node is loading its data");
-  ++self.lag;
-  CHECK(reason() == "the node lags by 10001 entries");
-  self.is_stalled = true;
+  status.condition = condition::loading;
+  CHECK(reason() == "the node is loading its data");
+  status.condition = condition::lagging;
+  CHECK(reason().starts_with("the node is lagging"));
+  status.condition = condition::stalled;
   CHECK(reason().starts_with("the node is stalled"));
+  status.condition = condition::halted;
+  CHECK(reason() == "the node is halted: restart it with more memory");
 }
 
 TEST_CASE("the warning about a stalled member tells a missing link from a slow node") {
@@ -51,33 +55,34 @@ TEST_CASE("the warning about a stalled member tells a missing link from a slow n
   status.members.resize(2);
   auto &leader = status.members[0], &follower = status.members[1];
   leader.id = to_string(replica_id{1});
-  leader.is_leader = leader.is_reachable = follower.is_reachable = true;
+  leader.is_leader = true;
+  leader.condition = follower.condition = condition::online;
   follower.id = to_string(replica_id{2});
   follower.name = "beta";
-  CHECK(resp::lag_warning(status, follower) == "");
-  follower.is_stalled = true;
+  CHECK(resp::condition_warning(status, follower) == "");
+  follower.condition = condition::stalled;
   leader.last_report.heard_peers.value = {replica_id{2}};
-  CHECK(resp::lag_warning(status, follower) ==
-        "replication lag: beta cannot exchange messages with a leader");
+  CHECK(resp::condition_warning(status, follower) ==
+        "replication lag: beta is stalled, and cannot exchange messages with a leader");
   follower.last_report.heard_peers.value = {replica_id{1}};
-  CHECK(resp::lag_warning(status, follower) ==
-        "replication lag: beta has stopped storing or applying entries");
+  CHECK(resp::condition_warning(status, follower) ==
+        "replication lag: beta is stalled: check its disk and its links");
   leader.last_report.heard_peers.value.clear();
-  CHECK(resp::lag_warning(status, follower).ends_with("with a leader"));
+  CHECK(resp::condition_warning(status, follower).ends_with("with a leader"));
 }
 
 TEST_CASE("a learner is ready only if it stays a learner") {
   resp::cluster_status status;
   status.id = "0";
-  status.has_caught_up = true;
+  status.condition = condition::online;
   const auto add = [&](const char* role) {
     auto& member = status.members.emplace_back();
     member.id = std::to_string(status.members.size() - 1);
     member.role = role;
     member.is_leader = member.id == "1";
-    member.is_reachable = true;
+    member.condition = condition::online;
   };
-  const auto reason = [&] { return resp::unready_reason(status, false); };
+  const auto reason = [&] { return resp::unready_reason(status); };
   add("learner");
   add("voter");
   CHECK(reason() == "");
@@ -87,7 +92,7 @@ TEST_CASE("a learner is ready only if it stays a learner") {
   CHECK(reason() == "");
   add("learner");
   CHECK(reason() == "the node is about to become a voter");
-  status.members.back().is_reachable = false;
+  status.members.back().condition = condition::unreachable;
   CHECK(reason() == "");
 }
 
@@ -124,12 +129,13 @@ TEST_CASE("metrics: errors are counted by code, and a made-up code cannot break 
 TEST_CASE("a refused write is a problem for five seconds, even if the status shows no cause") {
   redis_fixture fixture;
   fixture.status.id = "1";
-  fixture.status.has_caught_up = true;
+  fixture.status.condition = condition::online;
   fixture.status.members.assign(1, {});
   auto& self = fixture.status.members.front();
   self.id = "1";
   self.role = "voter";
-  self.is_leader = self.is_reachable = true;
+  self.is_leader = true;
+  self.condition = condition::online;
   fixture.report_status();
   fixture.send("SET a 1\r\nSET a 1\r\n");
   fixture.reply("-ERR the client's fault\r\n");
@@ -145,21 +151,25 @@ TEST_CASE("a refused write is a problem for five seconds, even if the status sho
 TEST_CASE("metrics: each reason for which writes fail has its label") {
   resp::cluster_status status;
   status.id = "1";
-  status.has_caught_up = true;
+  status.condition = condition::online;
   auto& self = status.members.emplace_back();
   self.id = "1";
   self.role = "voter";
-  self.is_leader = self.is_reachable = true;
-  CHECK(resp::find_problems(status, false).empty());
-  const auto check = [&](const std::string& reason, const char* health, bool is_loading = false) {
+  self.is_leader = true;
+  self.condition = condition::online;
+  CHECK(resp::find_problems(status).empty());
+  const auto check = [&](const std::string& reason, const char* health) {
     INFO(reason);
-    const auto text =
-        resp::metrics(resp::health_metrics{.problems = resp::find_problems(status, is_loading)});
+    const auto text = resp::metrics(resp::health_metrics{.problems = resp::find_problems(status)});
     CHECK(value_of(text, "troupe_writes_failing{reason=\"" + reason + "\"}") == "1");
     CHECK(value_of(text, R"(troupe_writes_failing{reason="paused"})") == "0");
     CHECK(value_of(text, "troupe_health") == std::string(health));
   };
-  check("not_serving", "2", true);
+  for (const condition refusing : {condition::loading, condition::reloading, condition::halted}) {
+    status.condition = refusing;
+    check("not_serving", "2");
+  }
+  status.condition = condition::online;
   status.is_out_of_memory = true;
   check("maxmemory", "1");
   status.disk = cluster::disk_level::low;
@@ -182,7 +192,8 @@ TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   status.members[0].name = "alpha";
   status.members[1].id = "0002";
   status.members[1].name = "b\"\\";
-  status.members[1].is_reachable = status.members[1].is_leader = true;
+  status.members[1].is_leader = true;
+  status.members[1].condition = condition::online;
   status.members[1].lag = 8;
   status.members[0].last_report.has_invalid_snapshot.value = true;
   status.members[1].last_report.obstacle.value = cluster::restart_obstacle::configuration;
@@ -192,6 +203,7 @@ TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   const auto text = resp::metrics(fixture.server);
   CHECK(value_of(text, R"(troupe_peer_up{node="b\"\\"})") == "1");
   CHECK(value_of(text, R"(troupe_is_leader{node="alpha"})") == "0");
+  CHECK(value_of(text, R"(troupe_condition{condition="unreachable",node="alpha"})") == "1");
   CHECK(value_of(text, R"(troupe_snapshot_verification_failed{node="alpha"})") == "1");
   CHECK(value_of(text, R"(troupe_snapshot_verification_failed{node="b\"\\"})") == "0");
   CHECK(value_of(text, R"(troupe_restart_unsafe{node="alpha"})") == "0");

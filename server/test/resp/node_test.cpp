@@ -154,6 +154,12 @@ TEST_CASE("stream reads use the right BLOCK timeout with ambiguous or extreme ar
   }
 }
 
+TEST_CASE_FIXTURE(node_fixture, "INFO reports the size of the Lua heap") {
+  CHECK(send(first, "INFO memory").find("used_memory_lua:0") != std::string::npos);
+  send(first, R"(EVAL_RO "return 1" 0)");
+  CHECK(send(first, "INFO memory").find("used_memory_lua:0") == std::string::npos);
+}
+
 // ---- WATCH
 
 TEST_CASE("WATCH detects a key that was created and then removed") {

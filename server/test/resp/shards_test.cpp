@@ -12,8 +12,8 @@ using namespace std::chrono_literals;
 
 bool has(const std::string& text, std::string_view part) { return text.find(part) != std::string::npos; }
 
-cluster::node_condition node_of(const std::string& shard, const std::string& name, std::uint16_t port,
-                                bool is_leader) {
+cluster::reported_node node_of(const std::string& shard, const std::string& name, std::uint16_t port,
+                               bool is_leader) {
   return {.node = {resp::cluster_node_id(shard, std::to_string(port)), name, name + ":17", name, port},
           .is_leader = is_leader,
           .is_online = true};
@@ -153,6 +153,36 @@ TEST_CASE_FIXTURE(two_shards, "a client comes back to the source if the move is 
   CHECK(read(first) == to_source);
   CHECK(read(second) == to_source);
   CHECK(send(first, "INCR b") == "1");
+}
+
+TEST_CASE_FIXTURE(two_shards, "a redirected WATCH fails the transaction if this shard has the slot") {
+  const std::string committed = "OK; QUEUED; [OK]", aborted = "OK; QUEUED; nil";
+  freeze();
+  send(first, "WATCH b {b}2;GET b");
+  cancel();
+  REQUIRE(read(first) == to_source + "; nil");
+  SUBCASE("the client ignores the redirect") { CHECK(send(first, "MULTI;SET b 1;EXEC") == aborted); }
+  SUBCASE("it writes to another slot") { CHECK(send(first, "MULTI;SET c 1;EXEC") == aborted); }
+  SUBCASE("it watches only one key again") {
+    CHECK(send(first, "WATCH b;MULTI;SET b 1;EXEC") == "OK; " + aborted);
+  }
+  SUBCASE("it follows the redirect") { CHECK(send(first, "WATCH b {b}2") == "OK"); }
+  SUBCASE("UNWATCH") { send(first, "UNWATCH"); }
+  SUBCASE("DISCARD") { send(first, "MULTI;DISCARD"); }
+  SUBCASE("RESET") { send(first, "RESET"); }
+  CHECK(send(first, "MULTI;SET b 2;EXEC") == committed);
+}
+
+TEST_CASE_FIXTURE(two_shards, "a WATCH that is redirected to another shard fails no transaction here") {
+  REQUIRE(send(first, "WATCH a").starts_with("MOVED"));
+  CHECK(send(first, "MULTI;SET b 1;EXEC") == "OK; QUEUED; [OK]");
+  REQUIRE(send(first, "WATCH a").starts_with("MOVED"));
+  CHECK(send(first, "MULTI;SET a 1;EXEC") == "OK; QUEUED; MOVED 15495 x:2");
+}
+
+TEST_CASE_FIXTURE(two_shards, "a WATCH of keys in several slots fails the transaction") {
+  REQUIRE(send(first, "WATCH b c").starts_with("CROSSSLOT"));
+  CHECK(send(first, "MULTI;SET b 1;EXEC") == "OK; QUEUED; nil");
 }
 
 TEST_CASE_FIXTURE(two_shards, "FLUSHALL is never redirected to the target of a move") {

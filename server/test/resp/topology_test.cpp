@@ -15,10 +15,18 @@ using resp::topology;
 struct follower : redis_fixture {
   explicit follower(topology shape, service port = service::data)
       : redis_fixture({.service = port, .topology = shape}) {
-    status.endpoints = {
-        {.id = "1", .port = 1, .peer_port = 11, .applied_index = 7, .is_online = true},
-        {.id = "2", .host = "b", .port = 2, .is_leader = true, .was_leader = true, .is_online = true},
-        {.id = "3", .host = "c", .port = 3, .is_online = true, .is_loading = true}};
+    status.endpoints = {{.id = "1",
+                         .port = 1,
+                         .peer_port = 11,
+                         .applied_index = 7,
+                         .condition = cluster::member_condition::online},
+                        {.id = "2",
+                         .host = "b",
+                         .port = 2,
+                         .is_leader = true,
+                         .was_leader = true,
+                         .condition = cluster::member_condition::online},
+                        {.id = "3", .host = "c", .port = 3, .condition = cluster::member_condition::loading}};
     report_status();
   }
 
@@ -104,12 +112,12 @@ TEST_CASE("a node that has never known a leader reports a master that is down, n
 TEST_CASE("only the discovery commands of Redis Cluster use an older status, and for at most 100 ms") {
   follower node(topology::cluster);
   auto& leader = node.status.endpoints[1];
-  leader.is_online = false;
+  leader.condition = cluster::member_condition::unreachable;
   node.advance(std::chrono::milliseconds(100));
   node.expect({{"CLUSTER INFO", "cluster_state:ok"}});
   node.advance(std::chrono::milliseconds(1));
   node.expect({{"CLUSTER INFO", "cluster_state:fail"}});
-  leader.is_online = true;
+  leader.condition = cluster::member_condition::online;
   node.expect({{"ROLE", "connected"}});
   leader.is_leader = leader.was_leader = false;
   CHECK(node.call("CLUSTER REPLICAS " + resp::cluster_node_id("", "2")) ==
@@ -136,9 +144,10 @@ TEST_CASE("SENTINEL CKQUORUM and FAILOVER count only reachable voters") {
   members.resize(3);
   for (auto& member : members)
     member.role = "voter";
-  members[0].is_leader = members[0].is_reachable = true;
+  members[0].is_leader = true;
+  members[0].condition = cluster::member_condition::online;
   node.expect({{"SENTINEL CKQUORUM mymaster", "NOQUORUM 1"}, {"SENTINEL FAILOVER mymaster", "NOGOODSLAVE"}});
-  members[2].is_reachable = true;
+  members[2].condition = cluster::member_condition::online;
   node.expect({{"SENTINEL CKQUORUM mymaster", "OK 2 usable"}});
   node.send("SENTINEL FAILOVER mymaster\r\n");
   CHECK(node.submitted() == "request_transfer\n");

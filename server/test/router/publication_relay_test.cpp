@@ -7,7 +7,7 @@
 
 namespace troupe::test::publication_relay_test {
 
-cluster::node_condition online_node(const std::string& name, bool is_leader) {
+cluster::reported_node online_node(const std::string& name, bool is_leader) {
   return {.node = {name, name, name + ":17", name, 1}, .is_leader = is_leader, .is_online = true};
 }
 

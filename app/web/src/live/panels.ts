@@ -68,7 +68,7 @@ export function renderNodes(status: ClusterStatus): void {
     disk.classList.toggle("low", node.disk !== "ok");
     row.append(
       header,
-      cell("role", "", reachable ? (isLeader(node) ? "leader" : node.role) : node.is_stalled ? "stalled" : "unreachable"),
+      cell("role", "", node.condition !== "online" ? node.condition : isLeader(node) ? "leader" : node.role),
       cell("commands", "requests/s", ifReachable(formatCount(last(node.commands)))),
       cell("p50", "p50", ifReachable(time(last(node.median_us)))),
       cell("p99", "p99", ifReachable(time(last(node.tail_us)))),

@@ -20,13 +20,13 @@ export interface NodeStatus {
   clients: number;
   memory: number;
   round_trip_us: number;
-  /** It responds, but lags and makes no progress. */
-  is_stalled: boolean;
+  /** Such as "online", "reloading" or "halted"; see server/cluster/member_condition.hpp. */
+  condition: string;
   disk: "ok" | "low" | "full" | "exhausted";
   /** In bytes; absent if unknown or unlimited. */
   disk_available?: number;
   // One sample per second, oldest first:
-  /** One letter per sample: L leader, F follower, N learner, x unreachable or stalled. */
+  /** One letter per sample: L leader, F follower, N learner, x unreachable, stalled or halted. */
   roles: string;
   commands: number[];
   median_us: number[];

@@ -35,7 +35,7 @@ select_members() {
   echo "$members" | awk -v prefix="$GROUP-" -v replicas="$REPLICAS" '
     { ordinal = substr($1, length(prefix) + 1) }
     index($1, prefix) != 1 || ordinal !~ /^[0-9]+$/ { next }
-    { stays = ordinal + 0 < replicas + 0; is_healthy = $0 !~ /, (unreachable|stalled)| joining/ }
+    { stays = ordinal + 0 < replicas + 0; is_healthy = $0 !~ /, (unreachable|stalled|halted|loading|reloading)| joining/ }
     '"$1"' { print $1 }' | sort -r | xargs
 }
 
