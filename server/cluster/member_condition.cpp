@@ -1,5 +1,7 @@
 #include "server/cluster/member_condition.hpp"
 
+#include <algorithm>
+
 namespace troupe::cluster {
 
 member_condition::member_condition(const status_report& report, member_observation observed)
@@ -27,7 +29,7 @@ member_condition::row member_condition::rules() const {
             up,   client::served,  stay,            fit,         always,       counts};
   case lagging:
     return {"lagging", "is lagging", "check its load, its disk and its links",
-            up,   client::wait,    stay,            passed_over, always,       counts_without_majority};
+            up,   client::wait,    stay,            passed_over, always,       counts};
   case catching_up:
     return {"catching-up", "is catching up after its start", "",
             up,   client::wait,    stay,            fit,         if_data_fits, counts};
@@ -58,10 +60,16 @@ std::string_view member_condition::error() const {
   return clients() == client_rule::loading ? loading_error : "";
 }
 
-bool member_condition::limits_data(std::uint64_t capacity, std::uint64_t data) const {
+bool member_condition::lowers_maxmemory(std::uint64_t capacity, std::uint64_t data) const {
   const auto rule = rules().limit;
   return rule == limit_rule::always ||
          (rule == limit_rule::if_data_fits && (capacity == 0 || capacity >= data));
+}
+
+bool member_condition::limits_data(std::uint64_t capacity, std::uint64_t data) const {
+  constexpr std::uint64_t max_overshoot = 32
+                                          << 20; // the data of a full member exceeds its capacity by an entry
+  return lowers_maxmemory(capacity + std::min(capacity / 8, max_overshoot), data);
 }
 
 bool member_condition::stops_growth(std::uint64_t capacity, std::uint64_t data,

@@ -81,10 +81,12 @@ class member_condition {
   listener_rule listeners() const { return rules().listeners; }
   leader_rule leadership() const { return rules().leadership; }
 
-  /// Whether the member's memory limits the data of all, through the default `maxmemory` and its capacity.
-  /// That keeps a small member from halting, but is of no use once the data has outgrown it.
+  /// Whether the default `maxmemory` must suit the member's memory. That keeps a small member from halting,
+  /// but is of no use once the data has outgrown it.
   /// @param capacity  its `status_report::data_capacity`, in bytes; 0: unknown
   /// @param data      the cluster's current `used_memory`
+  bool lowers_maxmemory(std::uint64_t capacity, std::uint64_t data) const;
+  /// Whether the leader keeps the data within the member's capacity, for the same reason.
   bool limits_data(std::uint64_t capacity, std::uint64_t data) const;
   /// Whether the cluster refuses to add data while the member reports that its memory is exhausted.
   /// @param has_spare_majority  a majority of the voters is up, and not exhausted
@@ -94,7 +96,7 @@ class member_condition {
   enum class limit_rule : std::uint8_t { always, if_data_fits, never };
   enum class exhaustion_rule : std::uint8_t {
     counts,
-    counts_without_majority, ///< it is about an older state, and a reload ends it
+    counts_without_majority, ///< the reload will end it
     ignored,
   };
   struct row {

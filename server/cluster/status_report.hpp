@@ -60,7 +60,7 @@ struct status_report {
   duration latency_p99{0};
 
   log_index stored = {};        ///< last durable index
-  bool is_loading = false;      ///< its clients get -LOADING
+  bool is_loading = false;      ///< for long enough to refuse commands
   std::string client_host = {}; ///< advertised; empty: the host of its peer address
   bool is_snapshotting = false;
   std::uint64_t memory_limit = 0;                ///< the bytes that its process may use; 0: unknown

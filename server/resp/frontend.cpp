@@ -149,8 +149,9 @@ void frontend::on_status_update(std::shared_ptr<const node_status> status) {
   backend_.set_status(std::move(status));
   data_.peers().update_members();
   const auto rule = backend_.condition().listeners();
-  const auto applied = backend_.get_cluster_status().applied_index;
-  const bool is_stuck = std::exchange(last_applied_index_, applied) == applied && rule != stay;
+  const auto& cluster = backend_.get_cluster_status();
+  const bool is_stuck = std::exchange(last_applied_index_, cluster.applied_index) == cluster.applied_index &&
+                        cluster.applied_index < cluster.recent_index.value && rule != stay;
   time_silent_ = is_stuck || is_cut_off() ? time_silent_ + 1s : 0s;
   // Commands wait for a leader for the request timeout, which is several times as long as an election.
   if (time_silent_ > 2 * std::max<duration>(backend_.request_timeout(), 5s))

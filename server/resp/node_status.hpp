@@ -160,7 +160,7 @@ struct node_status {
   cluster_status cluster;
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout{0};
-  std::optional<loading_status> loading = std::nullopt; ///< while set, clients get -LOADING
+  std::optional<loading_status> loading = std::nullopt; ///< while set, commands are refused
   shard_view_ptr shards = nullptr;                      ///< null unless the topology is `sharded`
 };
 

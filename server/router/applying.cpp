@@ -40,11 +40,14 @@ void core::apply_committed() {
   const auto started_at = context_.now();
   const auto applied_before = state_.applied();
   std::size_t bytes = 0;
-  for (; can_apply() && context_.now() < started_at + max_time; backlog_.pop_front()) {
+  for (; can_apply(); backlog_.pop_front()) {
     if (!guard_.admit(*backlog_.front())) {
       on_pause_changed();
       break;
     }
+    if (context_.now() >=
+        started_at + max_time) // only now, so that the peers learn of a reload with its cause
+      break;
     apply_entry(*backlog_.front());
     context_.update_time();
     bytes += raft::encoded_bytes(backlog_.front()->payload);

@@ -8,6 +8,7 @@ namespace troupe::router {
 struct shortage_facts {
   bool is_depleted = false;      ///< see `store::memory_budget`
   bool is_catching_up = false;   ///< so it has served no client, and the rest of its replay is committed
+  bool is_behind = false;        ///< the entry is old, so the leader has admitted others since
   bool is_fragmented = false;    ///< the gaps in its heap explain the shortage
   bool may_reload = false;       ///< it can write a snapshot, and no reload has been in vain
   bool adds_data = false;        ///< by the classes of the entry's commands
@@ -23,8 +24,9 @@ enum class memory_decision : unsigned char { apply, reload, halt };
 /// shortage.
 constexpr memory_decision decide(const shortage_facts& facts) {
   // A node that is current reports its shortage, and the leader then refuses writes that add data. So it can
-  // afford the few that are on their way, and keeps serving.
-  const bool is_urgent = facts.is_depleted || (facts.is_catching_up && facts.adds_data);
+  // afford the few that are on their way, and keeps serving. For one that is behind, the report comes too
+  // late, and would only stop the others.
+  const bool is_urgent = facts.is_depleted || ((facts.is_catching_up || facts.is_behind) && facts.adds_data);
   if (is_urgent && facts.is_fragmented && facts.may_reload)
     return memory_decision::reload;
   // If clients hold the memory, only applying their writes frees it.

@@ -61,15 +61,17 @@ memory_pause memory_guard::choose_pause(const raft::entry& entry) {
     while (is_exhausted() && state_.free_step()) {
     }
   }
-  const auto decision = is_exhausted() ? decide(examine(growth)) : memory_decision::apply;
+  const auto decision = is_exhausted() ? decide(examine(entry, growth)) : memory_decision::apply;
   return decision == memory_decision::reload ? memory_pause::preparing
          : decision == memory_decision::halt ? memory_pause::halted
                                              : memory_pause::none;
 }
 
-shortage_facts memory_guard::examine(std::uint64_t growth) {
+shortage_facts memory_guard::examine(const raft::entry& entry, std::uint64_t growth) {
+  constexpr std::int64_t max_current_age_ms = 500;
   return {.is_depleted = budget_.is_depleted(),
           .is_catching_up = context_.is_catching_up,
+          .is_behind = time_.log_time().ms - entry.time.ms > max_current_age_ms,
           .is_fragmented = is_fragmented(),
           .may_reload = context_.setup.is_durable && !state_.is_version_unsupported() &&
                         context_.now() >= shortage_->next_reload_at,

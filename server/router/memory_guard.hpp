@@ -17,8 +17,9 @@ namespace troupe::router {
 /// `context::pause`.
 class memory_guard {
  public:
-  memory_guard(context& node, state_machine& state, snapshot_scheduler& snapshots, client_service& clients)
-      : context_(node), state_(state), snapshots_(snapshots), clients_(clients) {}
+  memory_guard(context& node, state_machine& state, snapshot_scheduler& snapshots, client_service& clients,
+               const replication::timekeeper& time)
+      : context_(node), state_(state), snapshots_(snapshots), clients_(clients), time_(time) {}
 
   /// Returns whether the next entry may be applied. If not, a pause has begun.
   bool admit(const raft::entry& entry);
@@ -43,7 +44,7 @@ class memory_guard {
 
   bool is_exhausted() const { return budget_.level() == store::memory_level::exhausted; }
   memory_pause choose_pause(const raft::entry& entry);
-  shortage_facts examine(std::uint64_t growth);
+  shortage_facts examine(const raft::entry& entry, std::uint64_t growth);
   void track_shortage();
   bool is_fragmented();
   std::string describe_need() const;
@@ -53,6 +54,7 @@ class memory_guard {
   state_machine& state_;
   snapshot_scheduler& snapshots_;
   client_service& clients_;
+  const replication::timekeeper& time_;
   store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
   std::optional<shortage> shortage_;
   instant next_error_line_at_; ///< limits the log

@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t max_status_bytes = 4 << 20;
 
 bool is_valid_status(const shard_status& status) {
-  const auto has_valid_node = [](const reported_node& condition) { return is_valid_node(condition.node); };
+  const auto has_valid_node = [](const reported_node& reported) { return is_valid_node(reported.node); };
   return status.state.is_valid() && std::ranges::all_of(status.nodes, has_valid_node) &&
          is_valid_text(status.write_refusal) && status.recovery.value.is_valid() &&
          encoding::encoded_size(status) <= max_status_bytes;

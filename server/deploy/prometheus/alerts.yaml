@@ -59,7 +59,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} had {{ $value }} elections in 15 minutes."
       - alert: TroupeMemberLagging
-        expr: max by (namespace, job, node) (troupe_condition{condition=~"stalled|lagging"})
+        expr: max by (namespace, job, node) (troupe_condition{condition!~"online|halted|unreachable"})
         for: 10m
         labels: {severity: warning}
         annotations:

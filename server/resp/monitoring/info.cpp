@@ -338,15 +338,15 @@ std::string format_shard(const shard_summary& next) {
       next.state.completed_moves, next.state.cancelled_moves, nodes.size(), next.status.write_refusal);
 }
 
-std::string format_shard_node(const cluster::reported_node& condition, std::string_view default_host) {
-  const auto& node = condition.node;
+std::string format_shard_node(const cluster::reported_node& reported, std::string_view default_host) {
+  const auto& node = reported.node;
   const auto host = bracketed(node.host.empty() ? default_host : node.host);
   return fmt::format(
       "name={},id={},address={}:{},peer_address={},http_address={},role={},state={},applied={}", node.name,
       node.id, host, node.port, node.peer_address,
-      condition.http_port == 0 ? "" : fmt::format("{}:{}", host, condition.http_port),
-      condition.is_leader ? "leader" : "follower", condition.is_online ? "online" : "offline",
-      condition.applied.value);
+      reported.http_port == 0 ? "" : fmt::format("{}:{}", host, reported.http_port),
+      reported.is_leader ? "leader" : "follower", reported.is_online ? "online" : "offline",
+      reported.applied.value);
 }
 
 void add_own_shard(const cluster::shard_state& state, section_writer add) {

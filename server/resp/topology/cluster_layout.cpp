@@ -32,8 +32,8 @@ listed_shard list_own_shard(topology shape, const cluster_status& status, std::s
   return shard;
 }
 
-listed_node list_other_node(const cluster::reported_node& condition, std::string_view local_address) {
-  const auto& node = condition.node;
+listed_node list_other_node(const cluster::reported_node& reported, std::string_view local_address) {
+  const auto& node = reported.node;
   const auto peer = parse_host_port(node.peer_address).value_or(host_port{});
   return {.id = node.id,
           .host = !node.host.empty()   ? node.host
@@ -41,8 +41,8 @@ listed_node list_other_node(const cluster::reported_node& condition, std::string
                                        : host_part(local_address),
           .port = node.port,
           .peer_port = peer.port,
-          .applied_index = condition.applied.value,
-          .is_online = condition.is_online};
+          .applied_index = reported.applied.value,
+          .is_online = reported.is_online};
 }
 
 /// Returns nullopt if no address is known.

@@ -317,7 +317,11 @@ std::optional<std::uint64_t> cluster_monitor::smallest_memory(std::uint64_t assu
     const auto* const report = report_of(member.id);
     const auto bytes = report ? report->memory_limit : assumed;
     const auto capacity = report ? report->data_capacity.value : store::data_capacity_for(assumed);
-    if (bytes > 0 && condition_of(member.id).limits_data(capacity, data_bytes()))
+    // An absent member that had halted would halt again.
+    const auto lowers = [&](cluster::member_condition any) {
+      return any.lowers_maxmemory(capacity, data_bytes());
+    };
+    if (bytes > 0 && lowers(condition_of(member.id)) && (!report || lowers({*report, {}})))
       smallest = std::min(bytes, smallest.value_or(bytes));
   }
   return smallest;

@@ -66,6 +66,7 @@ void move_target::on_tick() {
 void move_target::reset() {
   arriving_.clear();
   proposed_chunks_ = 0;
+  ++resets_;
   last_seen_.reset();
 }
 
@@ -183,8 +184,8 @@ void move_target::propose_chunks(const std::string& source, arriving_stream& arr
     auto next = arriving.chunks.extract(arriving.chunks.begin());
     ++proposed_chunks_;
     proposer_.propose(std::move(next.mapped()),
-                      [this, source, id = arriving.id, term = context_.soft_state.term](const auto& reply) {
-                        if (context_.is_leader() && term == context_.soft_state.term)
+                      [this, source, id = arriving.id, resets = resets_](const auto& reply) {
+                        if (resets == resets_)
                           on_chunk_applied(source, id, reply);
                       });
   }

@@ -17,7 +17,7 @@ class move_target {
   void on_tick();
   /// Call only on the leader of a shard.
   void advance();
-  /// Call when the leader changes.
+  /// Call when the leader changes, or interrupts its work.
   void reset();
   bool has_pending_entries() const { return proposed_chunks_ > 0 || !ending_.is_idle(); }
 
@@ -49,8 +49,9 @@ class move_target {
   const shard_monitor& monitor_;
   shard_proposer& proposer_;
   std::map<std::string, arriving_stream> arriving_; ///< by source
-  std::size_t proposed_chunks_ = 0;                 ///< those of this term that are not applied yet
-  cluster::shard_state projected_;                  ///< after the proposed chunks, while there are any
+  std::size_t proposed_chunks_ = 0;                 ///< since the last `reset`, and not applied yet
+  std::uint64_t resets_ = 0;
+  cluster::shard_state projected_; ///< after the proposed chunks, while there are any
   std::optional<cluster::incoming_move> last_seen_;
   instant last_progress_at_;
   single_proposal ending_{proposer_};

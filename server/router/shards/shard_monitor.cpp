@@ -51,8 +51,8 @@ bool has_met(const cluster::shard_state& sender, const cluster::shard_state& own
 cluster::shard_knowledge knowledge_in(const cluster::shard_status& status) {
   const auto& state = status.state;
   cluster::shard_entry sender{state.name, state.generation, state.has_left, status.applied};
-  for (const auto& condition : status.nodes)
-    sender.nodes.push_back(condition.node);
+  for (const auto& reported : status.nodes)
+    sender.nodes.push_back(reported.node);
   return {std::move(sender), state.table, state.directory};
 }
 
@@ -74,9 +74,9 @@ const cluster::shard_status* shard_monitor::status_of(std::string_view shard) co
 
 std::optional<cluster::shard_contact> shard_monitor::leader_of(std::string_view shard) const {
   if (const auto* const status = status_of(shard))
-    for (const auto& condition : status->nodes)
-      if (condition.is_leader)
-        return cluster::shard_contact{status->state.name, condition.node.name, condition.node.peer_address};
+    for (const auto& reported : status->nodes)
+      if (reported.is_leader)
+        return cluster::shard_contact{status->state.name, reported.node.name, reported.node.peer_address};
   return std::nullopt;
 }
 
@@ -120,8 +120,8 @@ instant shard_monitor::stall_deadline(std::string_view target, instant last_prog
 cluster::shard_status shard_monitor::with_addresses(cluster::shard_status status,
                                                     const cluster::shard_contact& from) const {
   const auto* const entry = state() ? state()->find(status.state.name) : nullptr;
-  for (auto& condition : status.nodes) {
-    auto& node = condition.node;
+  for (auto& reported : status.nodes) {
+    auto& node = reported.node;
     if (node.name == from.node && is_unknown_host(host_part(node.peer_address)))
       node.peer_address = cluster::to_valid_text(from.address);
     // A leader that has restarted knows little about a node that is down.
@@ -277,9 +277,9 @@ resp::shard_view::shard shard_monitor::describe(const cluster::shard_entry& entr
   described.nodes = described.status->nodes;
   described.is_reachable = is_reachable(entry.name);
   const bool is_down = silence_of(entry.name) >= shard_timeout;
-  for (auto& condition : described.nodes)
-    if (is_down || (condition.is_leader && !described.is_reachable))
-      condition.is_online = false;
+  for (auto& reported : described.nodes)
+    if (is_down || (reported.is_leader && !described.is_reachable))
+      reported.is_online = false;
   return described;
 }
 
@@ -347,8 +347,8 @@ void shard_monitor::send_statuses() {
 }
 
 void shard_monitor::send_status(const resp::shard_view::shard& to) {
-  for (const auto& condition : to.nodes)
-    if (const auto& node = condition.node; !node.name.empty())
+  for (const auto& reported : to.nodes)
+    if (const auto& node = reported.node; !node.name.empty())
       context_.out.to_shards.push_back({{to.name, node.name, node.peer_address}, *own_status_});
 }
 

@@ -22,9 +22,9 @@ std::string table_row(member_condition condition) {
   const auto choose = [](auto rule, std::initializer_list<const char*> words) {
     return words.begin()[static_cast<std::size_t>(rule)];
   };
-  const auto* const limit = condition.limits_data(too_little, data) ? "yes"
-                            : condition.limits_data(enough, data)   ? "if the data fits"
-                                                                    : "no";
+  const auto* const limit = condition.lowers_maxmemory(too_little, data) ? "yes"
+                            : condition.lowers_maxmemory(enough, data)   ? "if the data fits"
+                                                                         : "no";
   const auto* const exhaustion = condition.stops_growth(enough, data, true)    ? "yes"
                                  : condition.stops_growth(enough, data, false) ? "without a spare majority"
                                                                                : "no";
@@ -69,7 +69,8 @@ TEST_CASE("conditions: of several that apply, the most severe counts") {
 TEST_CASE("conditions: a member that the data has outgrown stops no growth, and one of unknown capacity "
           "limits it") {
   for (const member_condition condition : {catching_up, stalled, loading, reloading}) {
-    CHECK_FALSE(condition.stops_growth(too_little, data, false));
+    CHECK(condition.stops_growth(too_little, data, false)); // it is merely full
+    CHECK_FALSE(condition.stops_growth(data / 2, data, false));
     CHECK(condition.limits_data(0, data));
   }
 }

@@ -17,6 +17,7 @@ router::shortage_facts facts_of(std::string_view words) {
   const auto has = [words](std::string_view word) { return words.find(word) != words.npos; };
   return {.is_depleted = has("depleted"),
           .is_catching_up = has("replay"),
+          .is_behind = has("behind"),
           .is_fragmented = has("fragmented"),
           .may_reload = !has("cannot-reload"),
           .adds_data = !has("deletion"),
@@ -32,8 +33,11 @@ TEST_CASE("memory decision: the table") {
       // With some reserve left, a current node relies on the leader to refuse further writes.
       {"fragmented overdrawn too-large", apply},
       {"fragmented deletion", apply},
-      // Nobody can refuse the rest of a replay.
+      // Nobody can refuse the rest of a replay, or of a backlog.
       {"replay fragmented", reload},
+      {"behind fragmented", reload},
+      {"behind fragmented deletion", apply},
+      {"behind depleted overdrawn", apply},
       {"replay fragmented deletion", apply},
       {"replay overdrawn too-large", apply},
       {"replay fragmented overdrawn cannot-reload", apply},

@@ -93,6 +93,10 @@ TEST_CASE("conditions: a halted node that gets more memory catches up, and limit
   CHECK(cluster.call(cluster.leader, "FLUSHALL") == "+OK\r\n");
   cluster.run_for(3s);
   CHECK(cluster.node_memory() >= 600'000'000); // the data would fit now, but the node never gets that far
+  cluster.shut_down(cluster.one);
+  cluster.run_for(5s);
+  CHECK(cluster.node_memory() >= 600'000'000);
+  cluster.start(cluster.one);
   cluster.fill(1);
   cluster.restart_with(cluster.one, 400'000);
   cluster.run_for(3s);
@@ -115,6 +119,18 @@ TEST_CASE_FIXTURE(memory_fixture,
   run_for(200ms);
   REQUIRE(shows("reloading"));
   CHECK(call(leader, "SET k v").starts_with("-OOM The node "));
+}
+
+TEST_CASE_FIXTURE(memory_fixture, "conditions: the capacity of a full node also holds while it reloads") {
+  restart_with(one, 400'000);
+  run_for(3s);
+  const auto add = [this] { return call(leader, fmt::format("SETRANGE key{} 9999 x", ++last_key)); };
+  while (add() == ":10000\r\n")
+    REQUIRE(last_key < 100);
+  hold_in_reload(one);
+  run_for(200ms);
+  REQUIRE(shows("reloading"));
+  CHECK(add().starts_with("-OOM The node "));
 }
 
 TEST_CASE_FIXTURE(memory_fixture, "conditions: a leader that must reload hands over") {
@@ -156,7 +172,9 @@ TEST_CASE_FIXTURE(memory_fixture,
     run_for(1s);
     REQUIRE(read(subscriber).find("hello") != std::string::npos);
   }
+  run_for(30s);
   CHECK(shows("stalled"));
+  CHECK(sockets().is_connected(subscriber));
 }
 
 } // namespace troupe::test::conditions_test
