@@ -28,7 +28,7 @@ jobs:
           # A control group of version 2 can limit its children only if it has no processes of its own.
           - >-
             mkdir /sys/fs/cgroup/init && xargs -n 1 </sys/fs/cgroup/cgroup.procs >/sys/fs/cgroup/init/cgroup.procs || true;
-            TROUPE_CGROUP=/sys/fs/cgroup server/scripts/survival all
+            TROUPE_CGROUP=/sys/fs/cgroup server/scripts/survival all --generated 200
           - TROUPE_JOBS=1 server/scripts/survival --node-size 1280 'ulimit/*'
           - server/scripts/job-queues --rate 25 sidekiq celery rq bullmq
           - server/scripts/job-queues --through sentinel --kills 0 --pauses 0 --transfers 15 --restarts 15
