@@ -144,7 +144,7 @@ class server_driver final : public cluster_driver {
       co_await delay(cluster_, poll_interval);
     for (const auto quiet = await_end_of_scripts(context_); !quiet.is_done();)
       co_await delay(cluster_, poll_interval);
-    while (!cluster_.has_converged() || cluster_.streams().last_arrival() > cluster_.now() + poll_interval)
+    while (!have_all_applied() || cluster_.streams().last_arrival() > cluster_.now() + poll_interval)
       co_await delay(cluster_, poll_interval);
     const log_index committed{cluster_.committed().size()};
     const auto settled_at = cluster_.now() + settling_time;
@@ -162,6 +162,13 @@ class server_driver final : public cluster_driver {
     context_.delivered_index = committed;
     for (const auto check = check_wake_ups(context_); !check.is_done();)
       co_await delay(cluster_, poll_interval);
+  }
+
+  /// A node that has halted stores all entries, but applies them only at its next attempt.
+  bool have_all_applied() const {
+    return cluster_.has_converged() && std::ranges::all_of(cluster_.ids(), [this](replica_id id) {
+             return cluster_.state(id).applied() == cluster_.core(id).commit_index();
+           });
   }
 
   std::uint64_t seed_;

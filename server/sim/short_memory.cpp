@@ -22,7 +22,6 @@ class short_memory_run {
     others_ = cluster_.ids();
     std::erase(others_, victim_);
     eventually({"CONFIG", "SET", "maxmemory", "0"});
-    eventually({"FLUSHALL"});
     cluster_.run_for(5s); // all nodes are current, and know that of each other
     const auto subscriber = open({"SUBSCRIBE", "short-memory"}),
                worker = open({"BLPOP", "short-memory", "0"});

@@ -190,8 +190,8 @@ bool may_act_beyond_node(const backend& node, const connection& client) {
 }
 
 std::string_view outdated_users_error(const backend& node) {
-  return node.loading() ? node.condition().error()
-                        : "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
+  const auto error = node.condition().error();
+  return error.empty() ? "CLUSTERDOWN No quorum is reachable. This command has had no effect." : error;
 }
 
 // ---- from the router

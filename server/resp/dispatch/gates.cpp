@@ -185,10 +185,6 @@ verdict subscriber_counts(command_attempt& attempt) {
     return verdict::run;
   const auto& peers = attempt.server.peers();
   const bool changes_counts = attempt.has(command_flag::barrier);
-  if (const auto condition = attempt.server.node().condition();
-      changes_counts && attempt.server.settings().service == service::data &&
-      condition.listeners() == cluster::member_condition::listener_rule::leave)
-    return attempt.reject(condition.error());
   return peers.is_synchronizing() || (changes_counts && peers.is_backlogged())
              ? attempt.wait_for(wait_reason::retry)
              : verdict::run;
