@@ -145,10 +145,10 @@ std::string leader_preference::session_of(const member& node) const {
 /// Says what makes the node unfit to lead, as the rest of a sentence about it. Empty if nothing does.
 std::string leader_preference::health_problem(const member& node, const resp::cluster_status& status) const {
   const auto& report = node.last_report;
+  if (node.role != "voter" && node.condition.is_reachable())
+    return "is not a voter yet";
   if (node.condition.leadership() != leader_rule::fit)
     return std::string(node.condition.description());
-  if (node.role != "voter")
-    return "is not a voter yet";
   if (auto problem = local_problem(node); !problem.empty())
     return problem;
   if (std::min(report.applied, report.stored) < status.recent_index) // `stored` can be two seconds old

@@ -259,7 +259,7 @@ void server_cluster::grow() {
 
 void server_cluster::set_memory_level(replica_id id, store::memory_level level) {
   check_usage(level <= store::memory_level::exhausted, "there is no such level");
-  memory_of(id).least_level = level;
+  machine_of(id).memory.least_level = level;
 }
 
 void server_cluster::set_name(replica_id id, std::string name) {

@@ -1,6 +1,7 @@
 #include "server/sim/trace_replay.hpp"
 
 #include "server/sim/observed_request.hpp"
+#include "server/sim/redis_client.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
 
@@ -218,7 +219,7 @@ class server_records {
     // The client's node can refuse a write without an entry, for example for lack of space.
     const bool is_refused =
         !is_logged && op.reply->starts_with('-') && !store::is_read_only(request_of(op).operation);
-    if (is_refused || is_unverifiable(op, *op.reply)) {
+    if (is_refused || testkit::is_unavailable(*op.reply) || is_unverifiable(op, *op.reply)) {
       op.reply.reset();
       op.return_time = replay::observation::never_returned;
     }

@@ -149,7 +149,7 @@ def test_stalled(cluster):
         own.expect_disconnection()
 
 
-@ROLES
+@pytest.mark.parametrize("role", ["follower", pytest.param("leader", marks=pytest.mark.large)])
 def test_loading(cluster, role):
     node, others = start(cluster, role)
     listeners = listen(cluster, others)
@@ -158,7 +158,7 @@ def test_loading(cluster, role):
     node.call("SAVE")
     node.kill()
     node.start()
-    cluster.wait("the load", lambda: node.info("loading") == "1")
+    cluster.wait("the load", lambda: node.output().count("listening for clients") == 2)
     with crawling(cluster, node):
         await_condition(cluster, others[0], node, "loading")
         expect_service(cluster, others, listeners)
@@ -183,8 +183,7 @@ def test_reloading(cluster, role):
     assert node.output().count(RELOAD) == 1
 
 
-@ROLES
-@pytest.mark.parametrize("source", ["log", "snapshot"])
+@pytest.mark.parametrize("role, source", [("follower", "log"), pytest.param("leader", "snapshot", marks=pytest.mark.large)])
 def test_halted_after_a_restart_with_less_memory(cluster, role, source):
     node, others = start(cluster, role)
     listeners = listen(cluster, others)

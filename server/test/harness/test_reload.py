@@ -183,13 +183,16 @@ def leave_log_of_deletions(cluster, size, passes, programs=None):
     limit(cluster, node, "ulimit", size * MIB)
     node.programs = programs or cluster.programs
     data = PackedHashes(cluster, *cluster.start([node]))
+    snapshot = node.snapshot_index()
     data.shrink_oldest(passes)
     node.stop()
+    if node.snapshot_index() != snapshot:
+        pytest.skip("this machine is so slow that the node has taken a snapshot among the deletions")
     return node, data
 
 
-@pytest.mark.parametrize("size, passes", [(1024, 4), pytest.param(4096, 1, marks=pytest.mark.large)])
-@pytest.mark.xdist_group("syncs")
+@pytest.mark.parametrize("size, passes", [(1024, 4), (4096, 1)])
+@pytest.mark.large
 def test_a_node_restarts_although_its_deletions_allocate(cluster, size, passes):
     node, data = leave_log_of_deletions(cluster, size, passes)
     data.check(node.start())
@@ -216,6 +219,7 @@ def test_running_nodes_survive_deletions_that_allocate(cluster, numbers):
         cluster.wait("a write", lambda: node.call("HSET", "00000000", "f25", "new") == 0)
 
 
+@pytest.mark.large
 def test_deleting_half_of_a_full_node_causes_no_reload(cluster):
     [node] = cluster.add_group("a", numbers=[1])
     limit(cluster, node, "ulimit", 700 * MIB)

@@ -52,6 +52,7 @@ TEST_CASE_FIXTURE(node_fixture, "a node does not promise dumps, log lines or sam
 
 TEST_CASE_FIXTURE(redis_fixture, "a node that is loading reports no cluster-wide setting") {
   loading.emplace();
+  status.condition = cluster::member_condition::loading;
   report_status();
   CHECK(send("CONFIG GET maxmemory\r\n").starts_with("-LOADING"));
   CHECK(send("CONFIG SET timeout 1\r\n").starts_with("-LOADING"));

@@ -40,6 +40,9 @@ struct memory_fixture : server_fixture {
   }
   /// The node begins a reload, and stays in it, because its snapshot waits for the disk.
   void hold_in_reload(replica_id node) {
+    run_for(100ms);
+    REQUIRE(call(leader, "DEL missing") == ":0\r\n"); // or its last snapshot might do
+    run_for(100ms);
     set_storage_latency(node, 2s);
     memory_of(node).is_fragmented = true;
     REQUIRE(call(leader, "DEL missing") == ":0\r\n");
@@ -163,18 +166,22 @@ TEST_CASE_FIXTURE(memory_fixture,
 }
 
 TEST_CASE_FIXTURE(memory_fixture,
-                  "conditions: a node with a hung disk keeps its subscribers while it applies") {
+                  "conditions: a node with a hung disk keeps its subscribers until they miss something") {
   const auto subscriber = submit(one, "SUBSCRIBE news");
   await_reply(subscriber);
   set_storage_latency(one, 10min);
-  for (int second = 0; second < 30; ++second) {
-    REQUIRE(call(leader, "PUBLISH news hello").starts_with(':'));
-    run_for(1s);
-    REQUIRE(read(subscriber).find("hello") != std::string::npos);
-  }
+  REQUIRE(call(leader, "PUBLISH news hello") == ":1\r\n");
   run_for(30s);
   CHECK(shows("stalled"));
+  CHECK(read(subscriber).find("hello") != std::string::npos);
   CHECK(sockets().is_connected(subscriber));
+  for (int second = 0; second < 60 && sockets().is_connected(subscriber); ++second) {
+    REQUIRE(call(leader, "PUBLISH news hello").starts_with(':'));
+    run_for(1s);
+    read(subscriber);
+  }
+  CHECK_FALSE(sockets().is_connected(subscriber));
+  CHECK(call(one, "INFO stats").find("client_not_serving_disconnections:1\r") != std::string::npos);
 }
 
 } // namespace troupe::test::conditions_test
