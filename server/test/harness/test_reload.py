@@ -178,32 +178,37 @@ def test_a_node_reloads_without_a_leader(cluster):
     assert alone.output().count(RELOAD) == 1
 
 
-def leave_log_of_deletions(cluster, size, passes, programs=None):
-    [node] = cluster.add_group("a", numbers=[1])
-    limit(cluster, node, "ulimit", size * MIB)
+def leave_log_of_deletions(cluster, programs=None):
+    """The node is halted during the deletions. On a slow machine, it would otherwise take a snapshot among them."""
+    leader, _, node = group = cluster.add_group("a")
+    limit(cluster, node, "ulimit", 1024 * MIB)
     node.programs = programs or cluster.programs
-    data = PackedHashes(cluster, *cluster.start([node]))
-    snapshot = node.snapshot_index()
-    data.shrink_oldest(passes)
+    cluster.start(group)
+    cluster.make_leader(leader)
+    data = PackedHashes(cluster, leader)
     node.stop()
-    if node.snapshot_index() != snapshot:
-        pytest.skip("this machine is so slow that the node has taken a snapshot among the deletions")
+    enough, node.wrapper = node.wrapper, ["prlimit", f"--data={400 * MIB}"]
+    node.start()
+    cluster.wait("the node to halt", lambda: "Restart it with more memory" in node.output())
+    data.shrink_oldest(passes=4)
+    node.stop()
+    node.wrapper = enough
     return node, data
 
 
-@pytest.mark.parametrize("size, passes", [(1024, 4), (4096, 1)])
 @pytest.mark.large
-def test_a_node_restarts_although_its_deletions_allocate(cluster, size, passes):
-    node, data = leave_log_of_deletions(cluster, size, passes)
+def test_a_node_restarts_although_its_deletions_allocate(cluster):
+    node, data = leave_log_of_deletions(cluster)
     data.check(node.start())
     assert RELOAD in node.output()
 
 
 def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster, old_release):
-    node, data = leave_log_of_deletions(cluster, 1024, 4, old_release)
+    node, data = leave_log_of_deletions(cluster, old_release)
     assert node.start(may_exit=True).await_exit() != 0
     node.programs = cluster.programs
     data.check(node.start())
+    assert RELOAD in node.output()
 
 
 @pytest.mark.parametrize("numbers", [[1], pytest.param([1, 2, 3], marks=pytest.mark.large)], ids=["one node", "three nodes"])
