@@ -147,6 +147,9 @@ def test_clients_that_never_read_neither_exhaust_a_node_nor_stop_the_others(clus
             raise AssertionError("the node has taken 1 GB")
     with node.connect() as client:
         senders = [cluster.in_background(send_until_disconnected) for _ in range(100)]
+        # Until the node has seen that they do not read, it evicts whichever client holds the most.
+        cluster.wait("the senders", lambda: node.number("connected_clients") > 100 or "disconnected client" in node.output())
+        time.sleep(0.3)
         while any(sender.is_alive() for sender in senders):
             client.call("SET", "large", "x" * 5 * MB)
             assert client.call("STRLEN", "large") == 5 * MB
