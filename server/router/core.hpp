@@ -144,7 +144,7 @@ class core {
   client_service clients_{context_, state_, replication_, disk_, monitor_};
   script_watchdog scripts_{context_, monitor_};
   snapshot_scheduler snapshots_{context_, state_, replication_.writes, monitor_, disk_};
-  memory_guard guard_{context_, state_, snapshots_, clients_, replication_.time};
+  memory_guard guard_{context_, state_, snapshots_, clients_, replication_.time, monitor_};
   shard_coordinator shards_{context_, state_, monitor_, disk_, replication_.time, clients_};
 
   /// Committed entries wait here while a snapshot loads, the front end has no room for their events, or a

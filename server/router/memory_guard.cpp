@@ -40,6 +40,8 @@ void memory_guard::retry(const raft::entry& entry) {
 }
 
 bool memory_guard::admit_chunk() {
+  if (has_abandoned_keys())
+    return false;
   const auto& [snapshot, loaded_bytes] = *state_.loading();
   const bool is_nearly_done = loaded_bytes >= snapshot->data->size() / 100 * 99; // the rest fits the reserve
   if (loaded_bytes > 0 && !is_nearly_done && is_exhausted() && budget_.is_depleted())
@@ -132,13 +134,37 @@ std::string memory_guard::describe_need() const {
                      used / megabyte, store::memory_needed_for(used) / megabyte + 1);
 }
 
+/// A load halts only after its first chunk.
+bool memory_guard::has_abandoned_keys() const {
+  return context_.pause == memory_pause::halted && state_.loading() && state_.loading()->bytes == 0;
+}
+
+/// A halted node has almost no memory left, but Raft needs some to store new entries. Its keys are of no use
+/// if the data exceeds its capacity, because only a restart can change that.
+bool memory_guard::should_abandon_keys() const {
+  if (context_.pause != memory_pause::halted || has_abandoned_keys())
+    return false;
+  const std::uint64_t own = state_.loading() ? state_.loading()->bytes : state_.keyspace().used_bytes();
+  return std::max(own, members_.peer_data_bytes()) > budget_.data_capacity();
+}
+
 bool memory_guard::has_work() const {
+  if (should_abandon_keys())
+    return true;
   return (context_.pause == memory_pause::preparing || context_.pause == memory_pause::saving) &&
          !state_.is_snapshotting() && !state_.is_hashing() && context_.responses.has_room();
 }
 
 bool memory_guard::advance() {
   constexpr duration retry_interval = std::chrono::seconds(30);
+  if (should_abandon_keys()) {
+    clients_.before_snapshot_load();
+    state_.abandon_keys();
+    do
+      budget_.level(); // returns the free pages to the system
+    while (state_.free_step());
+    return true;
+  }
   if (!has_work() || clients_.reclaim_expired()) // a snapshot omits those keys, so their events would be lost
     return false;
   if (state_.begin_reload()) {

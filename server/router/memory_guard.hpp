@@ -18,8 +18,9 @@ namespace troupe::router {
 class memory_guard {
  public:
   memory_guard(context& node, state_machine& state, snapshot_scheduler& snapshots, client_service& clients,
-               const replication::timekeeper& time)
-      : context_(node), state_(state), snapshots_(snapshots), clients_(clients), time_(time) {}
+               const replication::timekeeper& time, const cluster_monitor& members)
+      : context_(node), state_(state), snapshots_(snapshots), clients_(clients), time_(time),
+        members_(members) {}
 
   /// Returns whether the next entry may be applied. If not, a pause has begun.
   bool admit(const raft::entry& entry);
@@ -27,7 +28,8 @@ class memory_guard {
   bool admit_chunk();
   /// Whether `advance` has something to do.
   bool has_work() const;
-  /// Does the next step of a reload. Returns whether the state has begun to load.
+  /// Does the next step of a reload, or frees the keys of a halted node. Returns whether the state has begun
+  /// to load.
   bool advance();
   /// Lets a halted node try again. Call once per second, with the next entry.
   void retry(const raft::entry& entry);
@@ -47,6 +49,8 @@ class memory_guard {
   shortage_facts examine(const raft::entry& entry, std::uint64_t growth);
   void track_shortage();
   bool is_fragmented();
+  bool has_abandoned_keys() const;
+  bool should_abandon_keys() const;
   std::string describe_need() const;
   void set_pause(memory_pause next);
 
@@ -55,6 +59,7 @@ class memory_guard {
   snapshot_scheduler& snapshots_;
   client_service& clients_;
   const replication::timekeeper& time_;
+  const cluster_monitor& members_;
   store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
   std::optional<shortage> shortage_;
   instant next_error_line_at_; ///< limits the log

@@ -56,6 +56,12 @@ bool state_machine::begin_reload() {
   return true;
 }
 
+void state_machine::abandon_keys() {
+  const raft::snapshot empty{applied(), applied_term(), configuration_, raft::make_snapshot_data(""),
+                             progress_.applied_time()};
+  begin_load({.snapshot = loading() ? loading()->snapshot : std::make_shared<raft::snapshot>(empty)});
+}
+
 std::optional<std::string> state_machine::load_step() {
   if (free_step())
     return std::nullopt;

@@ -75,6 +75,9 @@ class state_machine {
   void begin_load(const actors::install_snapshot& message);
   /// Like `begin_load`, with this node's own snapshot of the applied state. Returns false if it has none.
   bool begin_reload();
+  /// Discards the keys, and those of a load in progress. The state then counts as loading, so that nothing
+  /// reads it or takes a snapshot of it. Only `begin_load` may follow, and no `load_step`.
+  void abandon_keys();
   /// Frees some old keys, or parses one chunk.
   std::optional<std::string> load_step();
   const actors::replicated_state::load_progress* loading() const { return progress_.loading(); }

@@ -281,6 +281,13 @@ const cluster::status_report* cluster_monitor::report_of(replica_id id) const {
   return peer == peers_.end() ? nullptr : &peer->second.report;
 }
 
+std::uint64_t cluster_monitor::peer_data_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const auto& [id, peer] : peers_)
+    bytes = std::max(bytes, is_reachable(peer) ? peer.report.memory : 0);
+  return bytes;
+}
+
 bool cluster_monitor::has_spare_majority() const {
   const auto& voters = context_.state.configuration().voters;
   const auto spare = std::ranges::count_if(voters, [this](replica_id id) {

@@ -51,6 +51,8 @@ class cluster_monitor {
   /// may have just started.
   bool may_be_running(replica_id id) const;
   bool is_peer_snapshotting() const;
+  /// The largest `used_memory` of a reachable peer.
+  std::uint64_t peer_data_bytes() const;
   void on_leader_changed();
   /// The error for a write that adds data, if the exhausted memory of a member stops all growth.
   std::optional<std::string> exhausted_memory_error() const;

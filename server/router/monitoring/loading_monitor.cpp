@@ -76,7 +76,8 @@ bool loading_monitor::update() {
                       fmt::format("loaded the data set up to index {} in {:.1f} s", load_->last_index.value,
                                   std::chrono::duration<double>(context_.now() - load_->started_at).count()));
     load_.reset();
-  } else if (load_ && context_.now() >= load_->logged_at + progress_interval) {
+  } else if (load_ && context_.pause != memory_pause::halted &&
+             context_.now() >= load_->logged_at + progress_interval) {
     load_->logged_at = context_.now();
     log_progress();
   }

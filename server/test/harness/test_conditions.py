@@ -183,7 +183,7 @@ def test_reloading(cluster, role):
     assert node.output().count(RELOAD) == 1
 
 
-@pytest.mark.parametrize("role, source", [("follower", "log"), pytest.param("leader", "snapshot", marks=pytest.mark.large)])
+@pytest.mark.parametrize("role, source", [("follower", "log"), ("leader", "snapshot")])
 def test_halted_after_a_restart_with_less_memory(cluster, role, source):
     node, others = start(cluster, role)
     listeners = listen(cluster, others)
@@ -198,6 +198,8 @@ def test_halted_after_a_restart_with_less_memory(cluster, role, source):
         node.start()
         cluster.wait("the node to halt", lambda: "Restart it with more memory" in node.output())
         time.sleep(2.5)  # the leader looks at the nodes' memory once per second
+    for _ in range(100):  # it must have the memory to store them
+        others[0].call("SET", "load", cluster.random.randbytes(MIB))
     expect_service(cluster, others, listeners)
     await_condition(cluster, others[0], node, "halted")
     assert f"It has {400 * MIB // 10**6} MB, and 4" in cluster.admin("status", others[0].address, check=False).stdout

@@ -178,11 +178,10 @@ def test_a_node_reloads_without_a_leader(cluster):
     assert alone.output().count(RELOAD) == 1
 
 
-def leave_log_of_deletions(cluster, programs=None):
+def leave_log_of_deletions(cluster):
     """The node is halted during the deletions. On a slow machine, it would otherwise take a snapshot among them."""
     leader, _, node = group = cluster.add_group("a")
     limit(cluster, node, "ulimit", 1024 * MIB)
-    node.programs = programs or cluster.programs
     cluster.start(group)
     cluster.make_leader(leader)
     data = PackedHashes(cluster, leader)
@@ -204,7 +203,8 @@ def test_a_node_restarts_although_its_deletions_allocate(cluster):
 
 
 def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster, old_release):
-    node, data = leave_log_of_deletions(cluster, old_release)
+    node, data = leave_log_of_deletions(cluster)
+    node.programs = old_release
     assert node.start(may_exit=True).await_exit() != 0
     node.programs = cluster.programs
     data.check(node.start())
