@@ -78,12 +78,8 @@ class PackedHashes:
                 return
             self.send("HDEL", keys[first:first + 1000], fields)
 
-    def shrink_oldest(self, passes):
-        keys = self.keys
-        for _ in range(passes):
-            self.shrink(keys := keys[:len(keys) * 85 // 100])
-
     def shrink_at_random(self, until=lambda: False):
+        """Four passes, each over 85 % of the keys of the last."""
         keys = self.keys
         for _ in range(4):
             self.shrink(keys := self.cluster.random.sample(keys, len(keys) * 85 // 100), until)
@@ -189,7 +185,7 @@ def leave_log_of_deletions(cluster):
     enough, node.wrapper = node.wrapper, ["prlimit", f"--data={400 * MIB}"]
     node.start()
     cluster.wait("the node to halt", lambda: "Restart it with more memory" in node.output())
-    data.shrink_oldest(passes=4)
+    data.shrink_at_random()
     node.stop()
     node.wrapper = enough
     return node, data
