@@ -375,8 +375,7 @@ test("a pending fragment update does not overwrite a followed link", async () =>
   await page.keyboard.press("ArrowRight");
   await page.evaluate((address) => void (location.href = address), viewUrl(killed.url, 20));
   await page.waitForTimeout(400);
-  await waitForRender(page);
-  assert.match(await text(page, "#cursor-time"), /^20\.000000/);
+  await page.locator("#cursor-time", { hasText: /^20\.000000/ }).waitFor();
   await page.close();
 });
 
