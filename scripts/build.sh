@@ -9,14 +9,14 @@
 # The default is both, unless the folder server/ is missing.
 # `jobs` is the number of parallel jobs: TROUPE_JOBS, or else one per core, as far as the memory allows.
 # If CI is set, warnings are errors.
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC1091,SC2034,SC2120  # without server/, its file and its callers are missing
 
 base_libraries="libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev libisal-dev libzstd-dev \
 zlib1g-dev"
 base_packages="g++ cmake ninja-build $base_libraries"
 test_packages="doctest-dev librapidcheck-dev python3"
 root=$(cd "$(dirname "$0")/.." && { [ -f third_party.cmake ] || cd ..; } && pwd) # also from server/scripts
-parts=tests
+parts=tests server_libraries='' server_packages=''
 if [ -d "$root/server" ]; then
   # shellcheck source=server/scripts/packages.sh
   . "$root/server/scripts/packages.sh"
