@@ -92,14 +92,19 @@ class replicated_state {
   /// Whether the next part should precede further entries. Every value that is overwritten during a snapshot
   /// exists twice, so the snapshot must outrun the writes.
   bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
-  /// Whether further entries must wait, because the log store does not keep up with the overdue parts, or
-  /// because the previous snapshots were abandoned. One that no write interrupts always finishes.
+  /// Whether the snapshot or the checksum in progress has overdue parts, also if the log store can take none.
+  bool is_behind() const { return overdue_bytes() > 0; }
+  /// Whether there are so many that further entries should wait.
   bool is_far_behind() const {
     constexpr std::uint64_t max_overdue_parts = 256;
-    constexpr unsigned max_abandoned = 2;
-    return has_parts_left() &&
-           (abandoned_in_a_row_ >= max_abandoned ||
-            pending_->due_offset > pending_->offset + max_overdue_parts * options_.snapshot_chunk_bytes);
+    return overdue_bytes() > max_overdue_parts * options_.snapshot_chunk_bytes;
+  }
+  /// Whether entries must wait for this snapshot, because the previous two were abandoned. One that no write
+  /// interrupts always finishes.
+  bool was_abandoned_twice() const { return has_parts_left() && abandoned_in_a_row_ >= 2; }
+  /// What the snapshot and the checksum in progress have read so far; 0 if neither reads the state.
+  std::uint64_t serialized_bytes() const {
+    return (has_parts_left() ? pending_->offset : 0) + (hashing_ ? hashing_->offset : 0);
   }
   /// Serializes the next part. Precondition: can_write_part().
   write_snapshot write_part();
@@ -152,6 +157,12 @@ class replicated_state {
     std::optional<stable_hasher> hasher;
   };
 
+  std::uint64_t overdue_bytes() const {
+    const auto overdue = [](const auto& work) {
+      return work.due_offset - std::min(work.offset, work.due_offset);
+    };
+    return std::max(has_parts_left() ? overdue(*pending_) : 0, hashing_ ? overdue(*hashing_) : 0);
+  }
   void finish_load();
   void set_last_snapshot(log_index index, const raft::snapshot_data_ptr& data, std::uint64_t later_bytes);
 

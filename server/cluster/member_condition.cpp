@@ -5,18 +5,19 @@
 namespace troupe::cluster {
 
 member_condition::member_condition(const status_report& report, member_observation observed)
-    : kind_(!observed.is_reachable        ? unreachable
-            : report.is_halted.value      ? halted
-            : report.is_reloading.value   ? reloading
-            : report.is_loading           ? loading
-            : observed.is_stalled         ? stalled
-            : report.is_catching_up.value ? catching_up
-            : observed.is_lagging         ? lagging
-                                          : online) {}
+    : kind_(!observed.is_reachable                            ? unreachable
+            : report.is_halted.value                          ? halted
+            : report.is_reloading.value                       ? reloading
+            : report.is_loading                               ? loading
+            : observed.is_stalled                             ? stalled
+            : report.is_catching_up.value                     ? catching_up
+            : observed.is_lagging || report.is_too_slow.value ? lagging
+                                                              : online) {}
 
 /// There is no default case, and a row has no default values, so a new condition must answer every question.
 member_condition::row member_condition::rules() const {
   using client = client_rule;
+  using pace = pace_rule;
   using enum listener_rule;
   using enum leader_rule;
   using enum limit_rule;
@@ -26,30 +27,31 @@ member_condition::row member_condition::rules() const {
   switch (kind_) {
   case online:
     return {"online", "is online", "",
-            up,   client::served,  stay,            fit,         always,       counts};
+            up,   client::served,  stay,            fit,         pace::always,      always,       counts};
   case lagging:
     return {"lagging", "is lagging", "check its load, its disk and its links",
-            up,   client::wait,    stay,            passed_over, always,       counts};
+            up,   client::wait,    stay,            passed_over, pace::if_most_lag, always,       counts};
   case catching_up:
     return {"catching-up", "is catching up after its start", "",
-            up,   client::wait,    stay,            fit,         if_data_fits, counts};
+            up,   client::wait,    stay,            fit,         pace::never,       if_data_fits, counts};
   case stalled:
     return {"stalled", "is stalled", "check its disk and its links",
-            down, client::wait,    leave_if_silent, passed_over, if_data_fits, counts};
+            down, client::wait,    leave_if_silent, passed_over, pace::never,       if_data_fits, counts};
   case loading:
     return {"loading", "is loading its data", "",
-            up,   client::loading, stay,            hands_over,  if_data_fits, counts};
+            up,   client::loading, stay,            hands_over,  pace::never,       if_data_fits, counts};
   case reloading:
     return {"reloading", "is reloading its data", "",
-            up,   client::loading, stay,            hands_over,  if_data_fits, counts_without_majority};
+            up,   client::loading, stay,            hands_over,  pace::never,       if_data_fits,
+            counts_without_majority};
   case halted:
     return {"halted", "is halted", "restart it with more memory",
-            down, client::refused, leave,           hands_over,  limit_rule::never, ignored};
+            down, client::refused, leave,           hands_over,  pace::never,       limit_rule::never, ignored};
   case unreachable:
     break;
   }
   return {"unreachable", "is unreachable", "",
-            down, client::wait,    stay,            passed_over, if_data_fits, ignored};
+            down, client::wait,    stay,            passed_over, pace::never,       if_data_fits, ignored};
   // clang-format on
 }
 

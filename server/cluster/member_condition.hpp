@@ -57,6 +57,9 @@ class member_condition {
     hands_over,  ///< it also campaigns late
   };
 
+  /// Whether bulk writes wait until the member has applied the earlier ones; see `replication::pace_tracker`.
+  enum class pace_rule : std::uint8_t { always, if_most_lag, never };
+
   constexpr member_condition(kind value = unreachable) : kind_(value) {} // NOLINT: a kind is a condition
   member_condition(const status_report& report, member_observation observed);
   bool operator==(const member_condition&) const = default;
@@ -80,6 +83,7 @@ class member_condition {
   std::string_view error() const;
   listener_rule listeners() const { return rules().listeners; }
   leader_rule leadership() const { return rules().leadership; }
+  pace_rule pace() const { return rules().pace; }
 
   /// Whether the default `maxmemory` must suit the member's memory. That keeps a small member from halting,
   /// but is of no use once the data has outgrown it.
@@ -105,6 +109,7 @@ class member_condition {
     client_rule clients;
     listener_rule listeners;
     leader_rule leadership;
+    pace_rule pace;
     limit_rule limit;
     exhaustion_rule exhaustion;
   };

@@ -111,14 +111,28 @@ struct clock_response {
   TROUPE_CODED_FIELDS("clock_response", 11, sent, wall_clock, log_time_us, is_synchronized);
 };
 
+/// Asks a member for a `progress_report` now, and whenever it has applied more, for the next `lifetime`.
+struct progress_request {
+  static constexpr duration lifetime = std::chrono::seconds(1);
+  bool is_too_slow = false; ///< the sender's bulk writes no longer wait for the receiver
+  TROUPE_CODED_FIELDS("progress_request", 14, is_too_slow);
+};
+
+struct progress_report {
+  log_index applied{};              ///< it stands still while the sender's snapshot is behind
+  std::uint64_t snapshot_bytes = 0; ///< what the snapshot or checksum in progress has read; 0: there is none
+  TROUPE_CODED_FIELDS("progress_report", 15, applied, snapshot_bytes);
+};
+
 /// For the receiver's client network actor instead of its router.
 struct to_clients {
   client_message message;
   TROUPE_CODED_FIELDS("to_clients", 13, message);
 };
 
-using message = std::variant<forward_request, forward_rejected, read_index_request, read_index_response,
-                             removed_notice, loss_notice, leader_busy, leader_idle, kill_script,
-                             kill_response, clock_request, clock_response, to_clients>;
+using message =
+    std::variant<forward_request, forward_rejected, read_index_request, read_index_response, removed_notice,
+                 loss_notice, leader_busy, leader_idle, kill_script, kill_response, clock_request,
+                 clock_response, to_clients, progress_request, progress_report>;
 
 } // namespace troupe::cluster

@@ -44,7 +44,7 @@ constexpr std::string_view consequence_of(restart_obstacle obstacle) {
 }
 
 /// The status that each node broadcasts once per second. Ask `member_condition` instead of reading the flags
-/// for loading, halting, reloading and catching up.
+/// for loading, halting, reloading, catching up and slowness.
 struct status_report {
   // The ports are the advertised ones.
   std::uint16_t client_port = 0;
@@ -81,11 +81,13 @@ struct status_report {
   encoding::added<12, bool> is_halted = {};        ///< it applies nothing until it gets more memory
   encoding::added<13, bool> is_reloading = {};
   encoding::added<14, bool> is_catching_up = {};
+  encoding::added<15, bool> is_too_slow = {}; ///< see `progress_request`
   TROUPE_CODED_FIELDS("status_report", 5, client_port, sentinel_port, http_port, term, applied, clients,
                       memory, commands, latency_p50, latency_p99, stored, is_loading, client_host,
                       is_snapshotting, memory_limit, disk_available, topology, heard_peers, disk_capacity,
                       disk_index, is_memory_exhausted, heard_shards, data_capacity, is_draining,
-                      has_invalid_snapshot, obstacle, slow_term, is_halted, is_reloading, is_catching_up);
+                      has_invalid_snapshot, obstacle, slow_term, is_halted, is_reloading, is_catching_up,
+                      is_too_slow);
 };
 
 /// Asks a peer to record its part of a cluster-wide trace.

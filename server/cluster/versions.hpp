@@ -6,9 +6,9 @@
 
 namespace troupe::cluster {
 
-/// The latest cluster version. Release 0.5.0 has version 5, and 0.6.0 has 6. Increment it for the first
+/// The latest cluster version. Release 0.6.0 has version 6, and 0.7.0 has 7. Increment it for the first
 /// change after a release that adds a command or a peer message, or changes what a write does.
-inline constexpr std::uint32_t latest_cluster_version = 6;
+inline constexpr std::uint32_t latest_cluster_version = 7;
 
 /// `request_checksum` is accepted. Older nodes cannot decode checksum messages.
 inline constexpr std::uint32_t checksum_request_version = 3;
@@ -46,12 +46,14 @@ inline constexpr std::uint32_t no_empty_staged_hash_version = 6;
 /// `used_memory` counts a key and a short string as one allocation. Before, it counts what they take in
 /// 0.5.0.
 inline constexpr std::uint32_t item_record_version = 6;
+/// A node may send `progress_request` to the members. Before, only its own applying paces its bulk writes.
+inline constexpr std::uint32_t flow_control_version = 7;
 
 /// Returns the label of the checksums of a node that supports this version. Nodes compare only checksums with
-/// equal labels. Those that support 3 to 6 serialize the state alike at any cluster version that they share,
+/// equal labels. Those that support 3 to 7 serialize the state alike at any cluster version that they share,
 /// so the comparison continues during an upgrade.
 constexpr std::uint32_t checksum_version(std::uint32_t supported_version) {
-  return supported_version >= 3 && supported_version <= 6 ? 3 : supported_version;
+  return supported_version >= 3 && supported_version <= 7 ? 3 : supported_version;
 }
 
 } // namespace troupe::cluster

@@ -25,6 +25,7 @@ void outbox::add(pending_request&& request, instant now, cluster::write_class ki
   added.request = std::move(request);
   added.arrived_at = now;
   added.kind = kind;
+  added.is_lone = in_flight_.empty() && waiting_.size() == 1 && !added.is_large();
   if (const auto client = client_of(added.request.from))
     last_by_client_.insert_or_assign(*client, std::prev(waiting_.end()));
 }

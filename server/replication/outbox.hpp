@@ -26,6 +26,7 @@ class outbox {
     instant arrived_at;
     std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
     bool timed_out = false;
+    bool is_lone = false; ///< it is not large, and has found the outbox empty
     cluster::write_class kind{};
     unsigned lost_leaders = 0;               ///< leaders that it was sent to, and that are gone
     std::vector<pending_request> reads = {}; ///< the same client's reads, pipelined after this write

@@ -17,6 +17,7 @@ troupe_library(troupe_resp INSTALL
     clients/read_ahead.cpp
     clients/role_change_closer.cpp
     clients/statistics.cpp
+    clients/write_window.cpp
     commands/acl_commands.cpp
     commands/admin_commands.cpp
     commands/client_commands.cpp
@@ -43,6 +44,7 @@ troupe_library(troupe_resp INSTALL
     dispatch/client_access.cpp
     dispatch/dispatcher.cpp
     dispatch/gates.cpp
+    dispatch/pacing.cpp
     dispatch/pending_requests.cpp
     dispatch/script_calls.cpp
     monitoring/info.cpp

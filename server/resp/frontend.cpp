@@ -78,7 +78,7 @@ void frontend::on_event(const socket_read& input) {
   if (!connection.is_open()) {
     if (!reader->is_writing) // otherwise the input is no sign that the client has read its reply
       pass_input(*reader, input.bytes);
-  } else if (connection.input.backlog.is_empty() && (input.bytes.empty() || !connection.output.is_full())) {
+  } else if (connection.input.backlog.is_empty() && (input.bytes.empty() || !connection.needs_read_ahead())) {
     pass_input(*reader, input.bytes);
   } else {
     connection.input.backlog.append(input.bytes);
@@ -139,13 +139,16 @@ void frontend::on_responses(response_batch& batch) {
     announce_primary();
     closer_.on_status();
   }
+  applied_ = batch.applied;
   for (auto& next : batch.responses)
     std::visit([this](auto& alternative) { on_response(alternative); }, next);
+  data_.write_window().on_progress(batch.pace);
 }
 
 void frontend::on_status_update(std::shared_ptr<const node_status> status) {
   using namespace std::chrono_literals;
   using enum cluster::member_condition::listener_rule;
+  data_.write_window().on_progress(status->pace);
   backend_.set_status(std::move(status));
   data_.peers().update_members();
   const auto rule = backend_.condition().listeners();
@@ -182,6 +185,7 @@ void frontend::close_clients(client_limit reason, bool (*is_affected)(const conn
 void frontend::on_response(store_reply& reply) {
   if (reply.key.client == pop_tracker::own_id)
     return pops_.on_reply(reply.key.ticket, cluster::failure_of(reply.outcome) != nullptr, !is_draining_);
+  data_.write_window().on_reply(reply.key, applied_);
   if (const auto* const held = std::get_if<cluster::outcomes::pop_held>(&reply.outcome)) {
     if (auto* const receiver = find(reply.key.client)) {
       receiver->has_popped = true;
@@ -254,6 +258,7 @@ void frontend::on_response(request_denied& denied) {
 }
 
 void frontend::on_response(const request_blocked& blocked) {
+  data_.write_window().on_reply(blocked.key, applied_);
   if (auto* const receiver = find(blocked.key.client))
     on_blocked(receiver->server, receiver->connection);
 }
@@ -423,8 +428,10 @@ bool frontend::request_input(client& reader) {
       backlog_readers_.insert(connection.id());
     return false;
   }
+  if (connection.is_open() && reader.has_read_end) // the end of the input is behind the backlog
+    reader.server.clients().abandon_blocking_command(connection);
   if (connection.is_open())
-    return connection.output.is_full() && reader.server.read_ahead().may_read(connection, sockets_) &&
+    return connection.needs_read_ahead() && reader.server.read_ahead().may_read(connection, sockets_) &&
            !reader.has_read_end;
   // The input of a closing connection is discarded. A client that could not send it might never read the
   // rest.
@@ -464,7 +471,9 @@ void frontend::stop_accepting() {
 bool frontend::is_idle() const {
   return pops_.is_idle() && !closer_.has_worker() &&
          std::all_of(clients_.begin(), clients_.end(), [](const auto& entry) {
-           return !entry.second.is_writing && entry.second.connection.output.replies.is_empty();
+           const auto& connection = entry.second.connection;
+           return !entry.second.is_writing && connection.output.replies.is_empty() &&
+                  connection.input.wait != wait_reason::window;
          });
 }
 

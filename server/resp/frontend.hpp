@@ -3,6 +3,7 @@
 
 #include "server/resp/clients/pop_tracker.hpp"
 #include "server/resp/clients/role_change_closer.hpp"
+#include "server/resp/dispatch/pacing.hpp"
 #include "server/resp/dispatch/script_calls.hpp"
 #include "server/resp/server_state.hpp"
 
@@ -94,6 +95,7 @@ class frontend {
   void on_response(const store::messages_dropped& dropped);
   void on_response(const keyspace_activity& activity);
   void on_response(events_skipped);
+  void on_response(requests_timed_out) { on_requests_timed_out(data_); }
   void on_response(shards_changed& changed) { data_.on_shards_changed(std::move(changed.view)); }
   void on_response(users_changed& change);
   void on_response(request_denied& denied);
@@ -124,6 +126,7 @@ class frontend {
   store::user_table_ptr checked_users_; ///< that the logins were last checked against
   std::vector<receiver_count> receiver_counts_; ///< for the next reply
   router_settings sent_settings_;
+  log_index applied_; ///< of the latest batch of responses
   std::optional<node_endpoint> announced_primary_;
   /// Counted in status updates, so that the time for which the process was paused does not count.
   std::chrono::seconds time_silent_{0};  ///< without a leader, or halted or stalled without applying an entry

@@ -36,6 +36,13 @@ inline constexpr std::size_t max_unauthenticated_input_bytes = mebibyte;
 inline constexpr std::size_t max_pending_commands = 10'000;
 inline constexpr std::size_t max_pending_bytes = 2 * max_command_bytes;
 
+/// Flow control; see `write_window`. Only the simulator lowers these. They are in the unit of `write_cost`.
+struct window_limits {
+  std::size_t allowance = 32 * kibibyte;
+  std::size_t min_size = mebibyte; ///< where a commit takes no time
+  std::size_t max_size = 8 * mebibyte;
+};
+
 /// Backpressure: a client's commands wait while this much output is unsent.
 inline constexpr std::size_t output_soft_limit = mebibyte;
 /// Backpressure: limits the total size of the outstanding replies, estimated from recent ones.

@@ -140,6 +140,7 @@ struct cluster_status {
   std::optional<duration> leader_link_down_time{};
   /// Why no node that precedes the leader in `preferred-leaders` leads; empty if there is none.
   std::string leader_not_preferred_reason{};
+  std::string pacing_member{}; ///< the name of the one that sets the pace of bulk writes; empty without any
 
   topology_view view(resp::topology shape, std::string_view local_address = {}) const {
     // There are no endpoints until the router has started.
@@ -155,6 +156,12 @@ struct loading_status {
   duration elapsed{0};
 };
 
+/// What the `write_window` learns from the router.
+struct write_pace {
+  log_index applied_everywhere{}; ///< by all members that pace bulk writes
+  duration commit_time{0};        ///< of a write that finds no queue
+};
+
 struct node_status {
   node_stats stats;
   cluster_status cluster;
@@ -162,6 +169,7 @@ struct node_status {
   duration request_timeout{0};
   std::optional<loading_status> loading = std::nullopt; ///< while set, commands are refused
   shard_view_ptr shards = nullptr;                      ///< null unless the topology is `sharded`
+  write_pace pace{};
 };
 
 } // namespace troupe::resp

@@ -108,10 +108,18 @@ constexpr bool is_paused(pause_mode mode, bool is_write) {
   return mode == pause_mode::all || (mode == pause_mode::writes && is_write);
 }
 
+/// How urgently the `write_window` needs to know the progress of the members.
+enum class window_demand : std::uint8_t {
+  none,
+  waiting, ///< clients wait for the window
+  held_up, ///< they wait although this node has applied nearly all of their writes
+};
+
 /// The part of the client settings that the router acts on.
 struct router_settings {
   pause_mode pause = pause_mode::none;
   bool wants_modified_keys = false; ///< a client uses CLIENT TRACKING
+  window_demand demand = window_demand::none;
   bool operator==(const router_settings&) const = default;
 };
 
@@ -205,6 +213,11 @@ struct events_skipped {
   TROUPE_CODED_FIELDS("events_skipped", 21);
 };
 
+/// The router has failed requests, because this node has made no progress for the request timeout.
+struct requests_timed_out {
+  TROUPE_CODED_FIELDS("requests_timed_out", 43);
+};
+
 /// What one operation means for CLIENT TRACKING and MONITOR. It precedes the operation's `store_reply`, and
 /// follows the replies to all reads that were executed before the operation.
 struct keyspace_activity {
@@ -219,7 +232,7 @@ using response =
     std::variant<store_reply, read_barrier_ended, request_blocked, status_ready, remote_script,
                  settings_changed, store::notification, store::publication, store::messages_dropped,
                  export_chunk, export_aborted, users_changed, request_denied, keyspace_activity,
-                 events_skipped, shards_changed, request_abandoned>;
+                 events_skipped, shards_changed, request_abandoned, requests_timed_out>;
 
 struct response_batch {
   std::vector<response> responses;
@@ -228,8 +241,13 @@ struct response_batch {
   bool returns_credit = false;               ///< the receiver must send `response_credit`
   std::string session;                       ///< as in `request_batch`
   bool is_out_of_memory = false;             ///< the applied state exceeds `maxmemory`
+  log_index applied{};                       ///< on this node; it includes the writes that the batch answers
+  write_pace pace{};
   TROUPE_FIELDS("response_batch", session, responses);
 };
+
+inline constexpr std::string_view cluster_down_error =
+    "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 
 /// The reply to a blocking command that timed out.
 inline constexpr std::string_view block_timeout_reply = "*-1\r\n";

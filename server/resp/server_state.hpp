@@ -8,6 +8,7 @@
 #include "server/resp/clients/barrier_waiters.hpp"
 #include "server/resp/clients/monitor_feed.hpp"
 #include "server/resp/clients/read_ahead.hpp"
+#include "server/resp/clients/write_window.hpp"
 #include "server/resp/tracking/tracking.hpp"
 
 namespace troupe::resp {
@@ -57,6 +58,7 @@ class server_state {
   const client_list::by_id& connections() const { return clients_.all(); }
   resp::backpressure& backpressure() { return backpressure_; }
   resp::read_ahead& read_ahead() { return read_ahead_; }
+  resp::write_window& write_window() { return write_window_; }
   monitor_feed& monitors() { return monitors_; }
   resp::barrier_waiters& barrier_waiters() { return barrier_waiters_; }
   pubsub& channels() { return channels_; }
@@ -83,7 +85,9 @@ class server_state {
   void unpause();
   bool is_paused(bool is_write) const { return resp::is_paused(pause_, is_write); }
 
-  resp::router_settings router_settings() const { return {pause_, tracking_.is_active()}; }
+  resp::router_settings router_settings() const {
+    return {pause_, tracking_.is_active(), write_window_.demand()};
+  }
   std::optional<cluster::script_kind> busy_script() const { return backend_.busy_script(settings_); }
 
  private:
@@ -98,6 +102,7 @@ class server_state {
   client_list clients_{settings_, backend_, recorder_};
   resp::backpressure backpressure_{settings_, backend_, clients_};
   resp::read_ahead read_ahead_{settings_, backend_, clients_};
+  resp::write_window write_window_{settings_.write_window};
   monitor_feed monitors_{backend_, clients_};
   resp::barrier_waiters barrier_waiters_{settings_, backend_, clients_};
   pubsub channels_{clients_};

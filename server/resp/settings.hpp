@@ -76,6 +76,7 @@ struct settings {
   bool allows_stale_reads = false; ///< on READONLY connections
   bool tracks_latency = true;      ///< for INFO latencystats
   std::vector<double> latency_percentiles{50, 99, 99.9};
+  window_limits write_window{}; ///< not a parameter
   store::apply_limits limits{}; ///< the store enforces them, except on the replies of local commands
   /// The parameters without a member that have been set. They have no effect, but applications read them
   /// back.

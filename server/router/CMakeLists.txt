@@ -5,6 +5,7 @@ troupe_library(troupe_router INSTALL
     cluster_upkeep.cpp
     core.cpp
     disk_admission.cpp
+    flow_control.cpp
     invariants.cpp
     leader_preference.cpp
     long_work.cpp

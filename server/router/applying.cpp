@@ -21,7 +21,7 @@ void core::handle(actors::committed& commit) {
   apply_committed();
 }
 
-bool core::can_apply() const {
+bool core::has_entries_to_apply() const {
   return !backlog_.empty() && !effects_.fatal_error && !state_.loading() && responses_.has_room() &&
          !is_applying_paused();
 }
@@ -34,10 +34,11 @@ bool core::is_applying_paused() const {
 }
 
 /// Applies entries for a short while, and then serves the requests that have waited for them. The others
-/// follow in later steps, so that a long replay does not keep the node from answering.
+/// follow in later steps, so that a long replay does not keep the node from answering. That time adds up over
+/// the commits in the mailbox, because the sockets get their turn only before a timer.
 void core::apply_committed() {
-  constexpr duration max_time = std::chrono::milliseconds(20);
   const auto started_at = context_.now();
+  const auto deadline = started_at + (busy_meter::max_time - context_.busy.time);
   const auto applied_before = state_.applied();
   std::size_t bytes = 0;
   for (; can_apply(); backlog_.pop_front()) {
@@ -45,9 +46,11 @@ void core::apply_committed() {
       on_pause_changed();
       break;
     }
-    if (context_.now() >=
-        started_at + max_time) // only now, so that the peers learn of a reload with its cause
+    if (context_.now() >= deadline) // only now, so that the peers learn of a reload with its cause
       break;
+    if (const auto& apply_time = context_.setup.hooks.apply_time)
+      if (apply_rest_until_ = context_.now() + apply_time(*backlog_.front()); !can_apply())
+        break;
     apply_entry(*backlog_.front());
     context_.update_time();
     bytes += raft::encoded_bytes(backlog_.front()->payload);
@@ -58,8 +61,8 @@ void core::apply_committed() {
     effects_.commit_credits += std::exchange(owed_credits_, 0);
   else // a follower may acknowledge a write that a read would not see here
     replication_.reads.lease().revoke();
+  auto time = context_.now() - started_at;
   if (state_.applied() != applied_before) {
-    const auto time = context_.now() - started_at;
     apply_latency_.add(time);
     snapshots_.add_replay_time(time);
     loading_.add_work(time);
@@ -68,8 +71,11 @@ void core::apply_committed() {
     disk_.on_applied(bytes, state_.applied() - applied_before);
     snapshots_.update_estimate();
     on_state_changed();
+    snapshots_.write_overdue_parts(time);
+    time = context_.update_time() - started_at;
   }
   clients_.serve_waiting();
+  context_.busy.time += time;
 }
 
 /// A leader's trials and slot moves use its keys, so they end before a reload frees those. `try_to_lead`

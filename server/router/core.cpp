@@ -32,14 +32,16 @@ effects core::step(instant now, input in) {
 void core::finish_step() {
   context_.update_time(); // the step may have been slow, and the wait for the leader begins only now
   has_unserved_reads_ |= replication_.send_batches() || context_.busy.must_yield();
+  flow_.finish_step();
   if (responses_.is_due()) {
     const bool was_full = !responses_.has_room();
     effects_.responses = responses_.take(responses_.needs_status() ? make_status() : nullptr);
     effects_.responses->session = context_.setup.session;
+    effects_.responses->applied = state_.applied();
     has_unserved_reads_ |= was_full && responses_.has_room();
   }
-  effects_.next_deadline =
-      std::min({replication_.time.next_deadline(), clients_.next_deadline(), next_housekeeping_, stop_.at});
+  effects_.next_deadline = std::min({replication_.time.next_deadline(), clients_.next_deadline(),
+                                     flow_.next_deadline(), next_housekeeping_, stop_.at});
   effects_.next_step_at = replication_.leader.is_trial_due() ? context_.now() : next_piece_at();
 }
 
@@ -49,6 +51,7 @@ void core::handle(resp::request_batch& batch) {
   has_had_requests_ = true;
   if (clients_.configure(batch.settings))
     on_keys_changed();
+  flow_.set_demand(batch.settings.demand);
   const overloaded dispatch{
       [&](cluster::store_request& request) {
         if (const auto* const transfer = std::get_if<cluster::request_transfer>(&request.operation))
@@ -174,6 +177,8 @@ void core::handle(cluster::from_peer& received) {
       [&](const cluster::leader_busy& busy) { scripts_.on_leader_busy(from, busy); },
       [&](const cluster::leader_idle&) { scripts_.on_leader_idle(from); },
       [&](const cluster::kill_response& response) { scripts_.on_kill_response(response); },
+      [&](const cluster::progress_request& request) { flow_.on_request(from, request); },
+      [&](const cluster::progress_report& report) { flow_.on_report(from, report); },
       // The peer network actor handles these.
       [](const cluster::loss_notice&) {},
       [](const cluster::kill_script&) {},
@@ -192,6 +197,7 @@ void core::handle(const cluster::notice_received& received) {
         if (received.from == context_.soft_state.leader)
           clients_.timer().set_heard_by_leader(
               std::ranges::count(report.heard_peers.value, context_.self()) > 0, context_.now());
+        flow_.on_status(received.from, report);
         disk_.on_peer_space(received.from, report);
         clients_.pops().on_report(received.from, report.applied);
         replication_.members.notify_if_removed(received.from);
@@ -206,7 +212,13 @@ void core::handle(const cluster::notice_received& received) {
 
 void core::handle(cluster::peer_disconnected event) {
   monitor_.mark_unreachable(event.peer);
+  flow_.refresh();
   responses_.request_status(); // the peer is no successor any more
+}
+
+void core::handle(peer_stats& stats) {
+  flow_.on_traffic(stats);
+  monitor_.update(std::move(stats));
 }
 
 void core::handle(raft::link_progress event) {
@@ -273,6 +285,7 @@ void core::do_housekeeping() {
   upkeep_.update_addresses();
   upkeep_.request_checksum_if_due();
   monitor_.check();
+  flow_.refresh();
   if (auto mismatch = monitor_.find_checksum_mismatch())
     stop_soon(std::move(*mismatch));
   disk_.check(reported_fitness_.successors);
@@ -326,6 +339,7 @@ void core::stop_soon(std::string reason) {
 
 void core::on_status_changed() {
   shards_.on_members_changed();
+  flow_.refresh();
   responses_.request_status();
 }
 
@@ -336,6 +350,8 @@ std::shared_ptr<const resp::node_status> core::make_status() {
   status->cluster.apply_latency = apply_latency_;
   status->cluster.read_consistency = state_.keyspace().state().settings->read_consistency();
   status->cluster.lease_reads = replication_.reads.lease().confirmed_reads();
+  status->cluster.pacing_member = flow_.pacing_member();
+  status->pace = responses_.pace();
   status->loading = loading_.status();
   status->shards = shards_.monitor().view();
   status->stats.counters.stale_reads = clients_.stale_read_count();

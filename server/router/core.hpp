@@ -4,6 +4,7 @@
 #include "server/router/clients/client_service.hpp"
 #include "server/router/cluster_upkeep.hpp"
 #include "server/router/disk_admission.hpp"
+#include "server/router/flow_control.hpp"
 #include "server/router/leader_preference.hpp"
 #include "server/router/memory_admission.hpp"
 #include "server/router/memory_guard.hpp"
@@ -68,7 +69,7 @@ class core {
   void handle(const cluster::bootstrap_requested& request);
   void handle(cluster::from_shard& received);
   void handle(const cluster::shard_unreachable& failure) { shards_.on_unreachable(failure); }
-  void handle(peer_stats& stats) { monitor_.update(std::move(stats)); }
+  void handle(peer_stats& stats);
   // from the log store
   void handle(const actors::snapshot_written& response) { snapshots_.on_part_written(response); }
   void handle(const actors::disk_space& space);
@@ -93,7 +94,8 @@ class core {
 
   void handle(actors::committed& commit);
   void handle(const actors::install_snapshot& message);
-  bool can_apply() const;
+  bool has_entries_to_apply() const;
+  bool can_apply() const { return has_entries_to_apply() && context_.now() >= apply_rest_until_; }
   bool is_applying_paused() const;
   void apply_committed();
   void on_pause_changed();
@@ -144,6 +146,7 @@ class core {
   client_service clients_{context_, state_, replication_, disk_, monitor_};
   script_watchdog scripts_{context_, monitor_};
   snapshot_scheduler snapshots_{context_, state_, replication_.writes, monitor_, disk_};
+  flow_control flow_{context_, monitor_, snapshots_, clients_};
   memory_guard guard_{context_, state_, snapshots_, clients_, replication_.time, monitor_};
   shard_coordinator shards_{context_, state_, monitor_, disk_, replication_.time, clients_};
 
@@ -161,7 +164,8 @@ class core {
   bool was_last_piece_trial_ = false;
   bool has_had_requests_ = false; ///< since the last piece of background work
   instant background_rest_until_;
-  instant load_rest_until_; ///< see `hooks::load_time`
+  instant load_rest_until_;  ///< see `hooks::load_time`
+  instant apply_rest_until_; ///< see `hooks::apply_time`
 
   instant next_memory_snapshot_; ///< see `check_memory`
   instant next_housekeeping_ = never;

@@ -33,6 +33,8 @@ struct hooks {
       record_trace = nullptr;
   /// How long loading a snapshot should take. Only the simulator sets it, where work takes no time.
   std::function<duration()> load_time = nullptr;
+  /// The same for an entry. It waits for that long, and the hook is then asked again.
+  std::function<duration(const raft::entry& entry)> apply_time = nullptr;
   /// Reports a violated invariant at the end of a step. Only the simulator sets it; if null, none is checked.
   std::function<void(const char* invariant, const char* detail)> on_violation = nullptr;
 };

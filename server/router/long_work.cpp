@@ -9,11 +9,14 @@ namespace troupe::router {
 instant core::next_piece_at() const {
   if (has_unserved_reads_ || can_apply() || clients_.exports().has_work() || guard_.has_work())
     return context_.now();
+  if (context_.busy.time >= busy_meter::max_time / 2) // resets it, before it delays an entry or a read
+    return context_.now();
   if (state_.loading())
     return std::max(context_.now(), std::min(load_rest_until_, shards_.next_run_at()));
   const bool has_background_work =
       state_.snapshots().can_write_part() || state_.is_hashing() || state_.has_deleted_data();
-  return std::min(has_background_work ? background_rest_until_ : never, shards_.next_run_at());
+  return std::min({has_background_work ? background_rest_until_ : never,
+                   has_entries_to_apply() ? apply_rest_until_ : never, shards_.next_run_at()});
 }
 
 void core::handle(const next_step&) {
@@ -73,7 +76,8 @@ void core::run_trials() {
 }
 
 /// Writes a snapshot, computes a checksum or frees deleted data, for about half a millisecond. While requests
-/// arrive, each piece is followed by a longer rest, so that most of them never wait for one.
+/// arrive, each piece is followed by a longer rest, so that most of them never wait for one. There is no rest
+/// while writes wait for the work.
 void core::do_background_work() {
   constexpr int rest_per_work = 3;
   const auto started_at = context_.update_time(); // the exports have had their turn
@@ -85,7 +89,7 @@ void core::do_background_work() {
     loading_.add_work(finished_at - started_at);
     update_condition();
   }
-  if (std::exchange(has_had_requests_, false) && !is_pausing)
+  if (std::exchange(has_had_requests_, false) && !is_pausing && !snapshots_.is_behind())
     background_rest_until_ = finished_at + rest_per_work * (finished_at - started_at);
 }
 

@@ -25,10 +25,20 @@ void snapshot_scheduler::update() {
   }
   begin_if_due();
   members_.set_snapshotting(is_requested_ || state_.is_snapshotting());
-  while (snapshots.is_part_overdue())
+}
+
+void snapshot_scheduler::write_overdue_parts(duration apply_time) {
+  constexpr int time_per_apply_time = 16;
+  const duration max_time =
+      std::chrono::milliseconds(paces_writes_ ? 5 : 40); // paced writes wait for the rest
+  auto& snapshots = state_.snapshots();
+  if (!snapshots.is_behind())
+    return;
+  const auto deadline = context_.read_clock() + std::min(time_per_apply_time * apply_time, max_time);
+  while (snapshots.is_part_overdue() && context_.read_clock() <= deadline)
     write_step();
-  while (snapshots.is_hashing_overdue())
-    snapshots.hash_part(step_bytes);
+  while (snapshots.is_hashing_overdue() && context_.read_clock() <= deadline)
+    hash_step();
 }
 
 bool snapshot_scheduler::step() {
@@ -36,7 +46,7 @@ bool snapshot_scheduler::step() {
   if (state_.snapshots().can_write_part())
     write_step();
   else if (state_.is_hashing())
-    state_.snapshots().hash_part(step_bytes);
+    hash_step();
   else
     return false;
   return true;
@@ -46,19 +56,39 @@ bool snapshot_scheduler::pauses_applying() const {
   const auto& snapshots = context_.state.snapshots();
   if (context_.is_catching_up) // the view might be what has crashed this node
     return snapshots.has_parts_left() || snapshots.is_hashing();
-  if (!snapshots.has_parts_left())
+  if (!snapshots.has_parts_left() && !snapshots.is_hashing())
     return false;
-  return snapshots.is_far_behind() || is_starved();
+  if (snapshots.was_abandoned_twice())
+    return true;
+  // The windows bound what further entries add to the view.
+  const bool may_fall_behind =
+      paces_writes_ && store::keyspace_view::has_room(state_.keyspace().state().shared);
+  return !may_fall_behind && (snapshots.is_far_behind() || is_starved());
+}
+
+bool snapshot_scheduler::is_behind() const {
+  const auto& snapshots = context_.state.snapshots();
+  return snapshots.is_behind() || is_starved();
+}
+
+bool snapshot_scheduler::holds_up_writes() const {
+  return is_behind() && context_.now() < last_step_at_ + context_.config.request_timeout / 4;
 }
 
 /// Whether the snapshot has had too little time. Once a replay would be long, the snapshot in progress gets
 /// as much time as the entries that follow it.
 bool snapshot_scheduler::is_starved() const {
-  return current_ && replay_time_ - std::max(current_->replay_time, max_replay_time()) > current_->work_time;
+  return current_ && context_.state.snapshots().has_parts_left() &&
+         replay_time_ - std::max(current_->replay_time, max_replay_time()) > current_->work_time;
+}
+
+void snapshot_scheduler::hash_step() {
+  last_step_at_ = context_.now();
+  state_.snapshots().hash_part(step_bytes);
 }
 
 void snapshot_scheduler::write_step() {
-  const auto started_at = context_.read_clock();
+  const auto started_at = last_step_at_ = context_.read_clock();
   if (auto part = state_.snapshots().write_step(step_bytes))
     context_.out.snapshot_parts.push_back(std::move(*part));
   if (current_)
@@ -193,6 +223,8 @@ bool snapshot_scheduler::has_turn() {
     due_since_.reset();
     return false;
   }
+  if (paces_writes_) // a bulk job waits for each node's snapshot, so turns would add up
+    return true;
   const auto& members = state_.cluster().members();
   const auto rank =
       std::ranges::count_if(members, [this](const auto& node) { return node.id < context_.self(); });

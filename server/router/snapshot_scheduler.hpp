@@ -30,13 +30,21 @@ class snapshot_scheduler {
 
   /// Adds the time that applying entries has taken. A restart would take as long to apply them again.
   void add_replay_time(duration time) { replay_time_ += time; }
-  /// Whether entries must wait for the snapshot or the checksum in progress.
+  /// Whether the entries have outrun the snapshot or the checksum in progress.
+  bool is_behind() const;
+  /// Whether bulk writes should wait for that. They do not once it hangs, so that they time out as others do.
+  bool holds_up_writes() const;
+  /// Records whether bulk writes, on any node, currently wait for this node's progress.
+  void set_paces_writes(bool paces_writes) { paces_writes_ = paces_writes; }
+  /// Whether entries must wait for the snapshot or the checksum in progress. That is the last resort.
   bool pauses_applying() const;
 
-  /// Begins a snapshot if one is due, or if the state has dropped the view of the current one. Also does the
-  /// steps that must not wait, because writes would outrun them. Call when the keys, the disk space, the
-  /// leader or a peer's status have changed, and once per second.
+  /// Begins a snapshot if one is due, or if the state has dropped the view of the current one. Call when the
+  /// keys, the disk space, the leader or a peer's status have changed, and once per second.
   void update();
+  /// Does the steps that a batch of entries has made due, but for no longer than a multiple of its own time.
+  /// So a small request does not wait for what a bulk job has left undone.
+  void write_overdue_parts(duration apply_time);
   /// Writes or hashes for about half a millisecond. Returns false if there is nothing to do.
   bool step();
 
@@ -57,6 +65,7 @@ class snapshot_scheduler {
 
   void begin_if_due();
   void write_step();
+  void hash_step();
   void on_stored();
   void on_failed();
   bool has_shrunk_since(const attempt& earlier) const;
@@ -76,8 +85,10 @@ class snapshot_scheduler {
   std::optional<attempt> failed_;  ///< set if the latest one has run out of space, or is invalid
   duration replay_time_{0};        ///< of the entries since `last_`
   std::optional<instant> due_since_;
+  instant last_step_at_;
   std::optional<log_index> entry_requested_after_;
   bool is_requested_ = false;
+  bool paces_writes_ = false;
 };
 
 } // namespace troupe::router

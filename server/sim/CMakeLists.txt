@@ -4,6 +4,7 @@ add_compile_options($<$<CONFIG:Release>:-O1>)
 troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
   SOURCES
     acl_workloads.cpp
+    bulk_job.cpp
     cache_workload.cpp
     client_workloads.cpp
     forced_recovery.cpp

@@ -411,6 +411,11 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
       store::parse_read_consistency(plan.read_consistency)
           .value_or(one_of(read_rng, {store::read_consistency::quorum, store::read_consistency::lease}));
   choose_preferred_leaders(plan, settings);
+  // Only a tiny window makes the random pipelines wait.
+  constexpr std::uint64_t window_rng_stream = 401;
+  random_source window_rng(plan.seed, window_rng_stream);
+  settings.write_window =
+      one_of<resp::window_limits>(window_rng, {{}, {200, 400, 800}, {1'000, 4'000, 8'000}});
   setup.raft = actors::server_raft_options(settings.timeouts);
   for (std::size_t i = 0; i < setup.replicas; ++i)
     setup.clock_rates.push_back(

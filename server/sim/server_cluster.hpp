@@ -110,6 +110,10 @@ class server_cluster : public virtual_cluster {
   void set_memory_level(replica_id id, store::memory_level level);
   /// The node's memory, for a test to read and change.
   virtual_memory& memory_of(replica_id id) { return machine_of(id).memory; }
+  /// Makes the node take time for each entry that it applies, in proportion to its size. 0 ends that.
+  void set_apply_rate(replica_id id, std::uint64_t bytes_per_second) {
+    machine_of(id).apply_rate = bytes_per_second;
+  }
   /// Sets the name with which the node starts next. Throws if troupe-server would not accept it.
   void set_name(replica_id id, std::string name);
   /// Sets the latest cluster version that the node supports from its next start. Throws if it is 0.
@@ -177,6 +181,7 @@ class server_cluster : public virtual_cluster {
     std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
     bool has_list = true;
     virtual_memory memory{};
+    std::uint64_t apply_rate = 0;
     std::uint64_t volume = 0;                  ///< identifies the directory among those of all machines
     std::optional<std::string> cluster_name{}; ///< set once the node has served from this directory
   };

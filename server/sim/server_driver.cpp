@@ -1,5 +1,7 @@
 // Chaos runs of the server.
 
+#include "server/router/state_machine.hpp"
+#include "server/sim/bulk_job.hpp"
 #include "server/sim/forced_recovery.hpp"
 #include "server/sim/server_chaos.hpp"
 #include "server/sim/server_nodes.hpp"
@@ -110,6 +112,8 @@ class server_driver final : public cluster_driver {
   std::vector<std::string> check_steady_state() override {
     if (auto violations = recovery_.restore(); !violations.empty())
       return violations;
+    if (auto violations = check_windows_are_empty(cluster_); !violations.empty())
+      return violations;
     // Only in some runs, because each takes as long as the rest.
     random_source rng(seed_, small_disk_rng_stream);
     if (rng.bernoulli(0.15))
@@ -118,7 +122,12 @@ class server_driver final : public cluster_driver {
       return {};
     if (rng.bernoulli(0.1))
       return check_slow_uplink(cluster_, rng);
-    return rng.bernoulli(0.1) ? check_short_memory(cluster_, rng) : std::vector<std::string>();
+    if (rng.bernoulli(0.1))
+      return check_short_memory(cluster_, rng);
+    if (!suits_bulk_job() || !rng.bernoulli(0.25))
+      return {};
+    return check_bulk_job(cluster_, rng.bernoulli(0.3) ? bulk_obstacle::slow_follower : bulk_obstacle::none,
+                          rng);
   }
 
   void verify(run_result& result) override {
@@ -162,6 +171,13 @@ class server_driver final : public cluster_driver {
     context_.delivered_index = committed;
     for (const auto check = check_wake_ups(context_); !check.is_done();)
       co_await delay(cluster_, poll_interval);
+  }
+
+  /// The default window would need a job of megabytes, and a tiny one holds a single write.
+  bool suits_bulk_job() const {
+    const auto size = cluster_.settings().write_window.max_size;
+    return size >= 8'000 && size < resp::window_limits{}.min_size &&
+           cluster_.state(cluster_.ids().front()).cluster().version() >= cluster::flow_control_version;
   }
 
   /// A node that has halted stores all entries, but applies them only at its next attempt.

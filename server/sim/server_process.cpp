@@ -15,6 +15,16 @@ namespace {
 /// In entries. A divergence usually lasts, so a sample need not follow each entry.
 constexpr std::uint64_t checksum_interval = 24;
 
+/// The version that a node must support to decode the message.
+std::uint32_t required_version(const cluster::link_event& event) {
+  if (const auto* const received = std::get_if<raft::received>(&event))
+    return std::holds_alternative<confirm_request>(received->message) ? cluster::confirm_request_version : 0;
+  const auto* const received = std::get_if<cluster::from_peer>(&event);
+  return received && std::holds_alternative<cluster::progress_request>(received->message)
+             ? cluster::flow_control_version
+             : 0;
+}
+
 } // namespace
 
 server_process::server_process(server_cluster& cluster, virtual_node& node)
@@ -79,6 +89,7 @@ actors::server_setup server_process::make_setup() {
   setup.raft.max_chunk_bytes = std::min(setup.raft.max_chunk_bytes, settings.max_chunk_bytes);
   setup.raft.max_append_bytes = std::min(setup.raft.max_append_bytes, settings.max_append_bytes);
   setup.clients.topology = settings.topology;
+  setup.clients.write_window = settings.write_window;
   if (settings.advertises_hosts) {
     setup.clients.advertised.host = setup.clients.advertised_peer.host = cluster_.place().host_of(node_.id);
     setup.self.address = cluster_.place().peer_address(node_.id);
@@ -159,6 +170,12 @@ actors::server_hooks server_process::make_hooks() {
     budget_.on_applying(entry->index);
   };
   hooks.router.load_time = std::bind_front(&virtual_budget::on_load, &budget_);
+  hooks.router.apply_time = [this, last = log_index{}](const raft::entry& entry) mutable {
+    const auto rate = static_cast<std::int64_t>(machine_.apply_rate);
+    return rate == 0 || std::exchange(last, entry.index) == entry.index
+               ? duration(0)
+               : duration(std::chrono::seconds(raft::encoded_bytes(entry.payload))) / rate;
+  };
   hooks.router.on_violation = [this](const char* invariant, const char* detail) {
     if (node_.is_alive)
       cluster_.add_violation(fmt::format("{}: {}, on {}", invariant, detail, machine_.name));
@@ -195,12 +212,12 @@ void server_process::on_link_event(cluster::link_event event) {
 }
 
 void server_process::deliver(cluster::link_event event) {
+  if (machine_.version < required_version(event))
+    cluster_.add_violation(fmt::format("an older node gets no newer message: {} has version {}",
+                                       machine_.name, machine_.version));
   router_inputs_ += std::holds_alternative<raft::received>(event) ? 0 : 1;
   if (const auto* const received = std::get_if<raft::received>(&event)) {
     cluster_.stickiness_checker().on_receive(node_.member, *received);
-    if (machine_.version < 4 && std::holds_alternative<confirm_request>(received->message))
-      cluster_.add_violation(fmt::format("an older node gets no newer message: {} has version {}",
-                                         machine_.name, machine_.version));
   } else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event)) {
     cluster_.stickiness_checker().on_connection_closed(node_.member, closed->peer);
   }

@@ -61,6 +61,7 @@ struct server_settings {
   /// These two lower the server's limits of the same names in raft::options.
   std::size_t max_chunk_bytes = SIZE_MAX;
   std::size_t max_append_bytes = SIZE_MAX;
+  resp::window_limits write_window{};
   resp::topology topology = resp::topology::standalone;
   bool allows_stale_reads = false; ///< `--stale-reads`
   duration checksum_interval{0};   ///< 0: never

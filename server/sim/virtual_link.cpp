@@ -156,6 +156,15 @@ void virtual_link::send(replica_id to, cluster::notice notice) {
   std::visit([&](auto& payload) { transmit(cluster_.node_of(to), std::move(payload)); }, notice);
 }
 
+std::map<replica_id, cluster::traffic_stats> virtual_link::traffic() const {
+  const auto& links = connections_.network.links();
+  std::map<replica_id, cluster::traffic_stats> all;
+  for (const auto& peer : peers_)
+    if (const auto node = cluster_.node_of(peer.id); node != node_ && node != no_replica)
+      all[peer.id].round_trip = links.quality(node_, node).delay + links.quality(node, node_).delay;
+  return all;
+}
+
 void virtual_link::broadcast(const cluster::status_report& status, const state_checksum& checksum) {
   for (const auto& peer : peers_) {
     greet_empty_node(peer);

@@ -78,7 +78,8 @@ class virtual_link final : public cluster::cluster_link {
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& peers) override;
   void reset_connections() override;
-  std::map<replica_id, cluster::traffic_stats> traffic() const override { return {}; }
+  std::map<replica_id, cluster::traffic_stats>
+  traffic() const override; ///< only the round trips, without queueing
 
   /// Asks every other node to replace this member.
   void request_rejoin(replica_id member);

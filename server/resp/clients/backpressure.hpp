@@ -26,6 +26,11 @@ class backpressure {
   bool may_run(connection& client, const store::command_info& command, arg_span args) {
     return clients_.memory() < large_request_bytes || admit(client, command, args);
   }
+  /// Whether a large request that has been read in its turn must run at once. Nothing else keeps the requests
+  /// that wait from filling the memory.
+  bool cannot_wait(const connection& client) const {
+    return client.input.turn == turn_state::reading && clients_.request_bytes() > max_in_flight_bytes();
+  }
   /// The clients whose commands may try again, in the order in which they began to wait.
   std::vector<client_id> take_resumable();
 

@@ -57,6 +57,10 @@ void client_list::resume_postponed() {
 /// As in Redis, a blocked client that half-closes counts as disconnected.
 void client_list::end_input(connection& client) {
   client.phase = std::max(client.phase, connection_phase::input_ended);
+  abandon_blocking_command(client);
+}
+
+void client_list::abandon_blocking_command(connection& client) {
   if (!client.requests.is_in_blocking_command() || client.requests.last == request_state::unblocked)
     return;
   client.requests.last = request_state::unblocked;
@@ -310,7 +314,8 @@ void client_list::evict_for_budget() {
 void client_list::check_timeouts() {
   const std::chrono::seconds timeout(settings_.idle_timeout_s);
   for (const auto& [id, client] : connections_) {
-    const bool waits_for_node = !client->output.replies.is_empty() || client->input.is_postponed();
+    const bool waits_for_node = !client->output.replies.is_empty() || client->input.is_postponed() ||
+                                client->input.wait == wait_reason::window;
     const bool is_idle = (!waits_for_node || client->requests.are_reads_paused) && !client->is_listener();
     if (is_idle && timeout.count() > 0 && node_.now() - client->usage.last_used_at > timeout)
       disconnect(*client, client_limit::idle_time);

@@ -38,6 +38,8 @@ class client_list {
   /// No more input is read: the client has half-closed the connection, or the node is about to close it. The
   /// client may still read, as `printf 'GET a\r\n' | nc ...` does. A blocking command is abandoned.
   void end_input(connection& client);
+  /// Ends the client's blocking command without data, if it has one; see `abandon_request`.
+  void abandon_blocking_command(connection& client);
   /// Ends the wait of a blocked client; see `unblock_request`.
   void unblock(connection& client, bool with_error);
 

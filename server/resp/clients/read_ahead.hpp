@@ -11,13 +11,15 @@ namespace troupe::resp {
 /// their input had to wait too, client and node would wait for each other. This class decides whether such a
 /// client's `input_backlog` may grow, and disconnects the client when it cannot.
 ///
+/// The same holds behind a blocking command, where the end of the input must be noticed.
+///
 /// A client that is reading gets only one piece of backlog, so that TCP still slows it down.
 class read_ahead {
  public:
   read_ahead(const settings& config, backend& node, client_list& clients)
       : settings_(config), node_(node), clients_(clients) {}
 
-  /// Whether to read the socket of a client whose output is full. If not, the client is woken later.
+  /// Whether to read the socket of a client that `needs_read_ahead`. If not, the client is woken later.
   bool may_read(const connection& client, client_sockets& sockets);
   /// Disconnects clients with a backlog, if that lets the budget afford a request. Returns whether it does.
   /// @param bytes  what the request will allocate

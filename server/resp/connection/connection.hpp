@@ -32,6 +32,13 @@ enum class wait_reason : unsigned char {
   status,       ///< `status_ready`
   read_barrier, ///< see `barrier_waiters::add_for_messages`
   query,        ///< the result of `submit_query`, which pauses the input by itself
+  window,       ///< its turn in the `write_window`
+};
+
+/// An estimate of the work that a write makes each node do. The unit is a byte of a large value.
+struct write_cost {
+  std::size_t of_arguments = 0;   ///< each costs more than its bytes. Only this counts towards an allowance
+  std::size_t of_stored_data = 0; ///< for the work that they do not bound, such as that of a script
 };
 
 /// What the gates have already waited for.
@@ -44,6 +51,14 @@ struct gate_progress {
   std::optional<std::chrono::microseconds> move_deadline; ///< the command waits for a move until then
   barrier_id users_barrier = 0; ///< one that began after the current command had arrived; 0: none
   bool has_new_input = false;   ///< commands have arrived that `users_barrier` does not cover
+  write_cost cost; ///< of this command, which has passed the `write_window`; 0 if it is not paced
+};
+
+/// The commands that have waited for the `write_window` while the node made no progress. Without the window,
+/// they would have timed out in the router.
+struct overdue_input {
+  std::size_t cost = 0;      ///< what is left of the most that the router would have had
+  monotonic_micros until{0}; ///< later commands have not waited
 };
 
 /// Large requests are read in turns while memory is short; see `backpressure`.
@@ -57,6 +72,7 @@ struct client_input {
   wait_reason wait = wait_reason::none; ///< why a gate holds back the next command
   bool is_repeated = false;             ///< the next command has been dispatched before
   gate_progress progress;
+  overdue_input overdue;
   turn_state turn = turn_state::none;
   bool awaits_room = false; ///< the next command is in the queue of `backpressure::may_run`
   bool ends_at_pop = false; ///< it has connected during a shutdown, which leaves no time for a new job
@@ -176,8 +192,16 @@ struct connection {
   bool can_process_input() const;
   /// Whether to pass more input to the parser.
   bool wants_input() const;
-  /// Whether the client has gone on sending, although its output is full.
-  bool has_large_backlog() const { return input.backlog.bytes() >= large_request_bytes && output.is_full(); }
+  /// Whether the socket must be read although the parser takes no more. The client may be sending a whole
+  /// pipeline before it reads, or may have left while its command blocks.
+  bool needs_read_ahead() const {
+    return output.is_full() ||
+           (requests.is_in_blocking_command() && input.parser.buffered_bytes() >= max_pending_bytes);
+  }
+  /// Whether the client has gone on sending meanwhile.
+  bool has_large_backlog() const {
+    return input.backlog.bytes() >= large_request_bytes && needs_read_ahead();
+  }
   /// What `client-query-buffer-limit` applies to.
   std::size_t unexecuted_bytes() const {
     return input.parser.buffered_bytes() + input.backlog.bytes() + transaction.bytes();

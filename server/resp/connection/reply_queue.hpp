@@ -24,6 +24,7 @@ struct pending_reply {
   std::vector<registered_command*> transaction; ///< for EXEC: the queued commands
   monotonic_micros started_at{0};
   std::size_t request_bytes = 0;
+  std::size_t allowance = 0;            ///< see `use_allowance`
   troupe::command args;                 ///< set if `command` is
   std::vector<message_ptr> followed_by; ///< push messages that must not overtake this reply
   resp::protocol protocol = protocol::resp2;
@@ -65,6 +66,11 @@ class reply_queue {
   }
   /// How many such replies are in the queue.
   std::size_t data_replies() const { return data_replies_; }
+  /// Charges a write to the client's allowance in the `write_window`, until its reply leaves the queue.
+  void use_allowance(pending_reply& pending, std::size_t cost) {
+    used_allowance_ += pending.allowance = cost;
+  }
+  std::size_t used_allowance() const { return used_allowance_; }
   /// Returns null unless the ticket awaits its reply.
   pending_reply* find(std::uint64_t ticket);
   void complete(pending_reply& pending, cluster::typed_reply&& reply);
@@ -80,6 +86,7 @@ class reply_queue {
       auto& pending = slots_[head_];
       ready_bytes_ -= pending.reply.bytes.size();
       request_bytes_ -= pending.request_bytes;
+      used_allowance_ -= pending.allowance;
       data_replies_ -= pending.returns_data ? 1 : 0;
       consume(pending);
       std::string().swap(pending.reply.bytes);
@@ -98,6 +105,7 @@ class reply_queue {
   std::size_t head_ = 0;
   std::uint64_t first_ticket_ = 1;
   std::size_t request_bytes_ = 0;
+  std::size_t used_allowance_ = 0;
   std::size_t data_replies_ = 0;
   std::size_t ready_bytes_ = 0;
   std::size_t shared_bytes_ = 0;

@@ -2,6 +2,7 @@
 
 #include "server/resp/dispatch/client_access.hpp"
 #include "server/resp/dispatch/gates.hpp"
+#include "server/resp/dispatch/pacing.hpp"
 #include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/execution/redelivery.hpp"
@@ -25,6 +26,7 @@ void end_command(connection& client, const registered_command* command) {
   progress.are_scripts_read_only.reset();
   progress.has_slot_table = false;
   progress.move_deadline.reset();
+  progress.cost = {};
   auto& tracking = client.session.tracking;
   if (tracking.has_caching_command && !client.transaction.is_open())
     tracking.has_caching_command =
@@ -247,6 +249,9 @@ void run_deferred(server_state& server) {
   // The turn comes first, and then those that have waited, or the busiest clients would take all the room.
   server.backpressure().advance();
   resume_all(server, server.backpressure().take_resumable());
+  while (const auto next = server.write_window().take_turn())
+    if (auto* const client = server.clients().find(*next); client && end_window_wait(*client))
+      resume_all(server, {*next});
   resume_all(server, server.clients().take_resumable());
   server.tracking().advance();
   if (server.node().barriers().start(server.now()))

@@ -2,6 +2,7 @@
 
 #include "server/resp/access/redaction.hpp"
 #include "server/resp/dispatch/client_access.hpp"
+#include "server/resp/dispatch/pacing.hpp"
 #include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/text.hpp"
 #include "server/resp/topology/slot_router.hpp"
@@ -274,7 +275,7 @@ constexpr auto common = in_order<subscriber_mode, arity, check_access, loading, 
 constexpr auto to_queue = in_order<common, allowed_in_transaction, memory>;
 constexpr auto to_run =
     in_order<common, room_for_replies, room_in_flight, request_size, client_pause, earlier_replies,
-             subscriber_counts, committed_messages, owned_slots, current_status>;
+             subscriber_counts, committed_messages, owned_slots, current_status, pace>;
 
 } // namespace
 } // namespace gates

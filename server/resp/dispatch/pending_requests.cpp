@@ -2,6 +2,7 @@
 
 #include "protocol/invariant.hpp"
 #include "server/resp/dispatch/client_access.hpp"
+#include "server/resp/dispatch/pacing.hpp"
 #include "server/resp/topology/slot_router.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/execution/authorization.hpp"
@@ -114,6 +115,7 @@ void submit_command(server_state& server, connection& client, registered_command
     client.output.replies.expect_data(pending);
   pending.may_be_stale = run.phase == cluster::blocking_phase::non_blocking &&
                          accepts_stale_reply(server.settings(), client, info);
+  charge_write(server, client, pending);
   send_to_store(server.node(), client, pending, std::move(operation));
 }
 
@@ -128,6 +130,7 @@ void submit(local_context& ctx, cluster::operation operation, reply_hook hook, b
   pending.hook = std::move(hook);
   client.requests.reads_in_a_row = 0;
   client.output.replies.expect_data(pending);
+  charge_write(ctx.server, client, pending);
   send_to_store(ctx.server.node(), client, pending, std::move(operation), needs_status);
 }
 

@@ -295,6 +295,12 @@ void raft_section(const info_source& source, section_writer add) {
   add("raft_unready_reason", source.server ? unready_reason(*source.server) : unready_reason(status));
   add("raft_write_limit_reason", write_limit_reason(status));
   add("raft_leader_not_preferred_reason", status.leader_not_preferred_reason);
+  add("raft_pacing_node", status.pacing_member);
+  if (source.server) {
+    const auto& window = source.server->write_window();
+    add("raft_paced_clients", window.waiting_clients())("raft_paced_waits", window.waits());
+    add("raft_write_window", window.size())("raft_write_window_used", window.used());
+  }
   const auto problems = source.server ? find_problems(*source.server) : find_problems(status);
   add("raft_health", health_name(overall_health(problems)));
   for (std::size_t n = 0; n < problems.size(); ++n)

@@ -104,6 +104,8 @@ void add_clients(metrics_writer& out, server_state& server) {
   out.gauge("connected_clients", "Number of client connections.")(server.connections().size());
   out.gauge("client_memory_bytes",
             "Memory used by client input and output buffers.")(server.clients().memory());
+  out.counter("paced_waits_total",
+              "Total times that flow control has made a client's write wait.")(server.write_window().waits());
   out.counter("connections_total", "Total client connections received.")(counters.connections);
   out.counter("rejected_connections_total",
               "Total client connections rejected.")(counters.rejected_connections);
@@ -156,6 +158,8 @@ void add_cluster(metrics_writer& out, const cluster_status& status) {
            [](const auto& member) {
              return member.condition.is_reachable() && !member.condition.is_up() ? 1 : 0;
            });
+  per_node(out.gauge("sets_pace", "Whether the node sets the pace of this node's bulk writes."),
+           [&](const auto& member) { return member.name == status.pacing_member ? 1 : 0; });
   const auto conditions = out.gauge("condition", "1 for the condition that the node is in.");
   for (const auto& member : status.members)
     conditions.info("condition", member.condition.name(), member.name);

@@ -9,8 +9,6 @@ namespace {
 
 constexpr std::string_view timeout_error =
     "TIMEOUT No quorum is reachable. This command may or may not take effect.";
-constexpr std::string_view cluster_down_error =
-    "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 constexpr std::string_view forming_error =
     "CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
@@ -20,7 +18,7 @@ std::string_view no_effect_error(const context& node, cluster::member_condition 
     return condition.error();
   if (node.state.loading()) // too briefly to count as a condition
     return cluster::loading_error;
-  return node.is_forming() ? forming_error : cluster_down_error;
+  return node.is_forming() ? forming_error : resp::cluster_down_error;
 }
 
 /// Returns a change of a setting that the operation makes and this cluster version does not allow, or null.
@@ -250,6 +248,8 @@ void client_service::after_apply(const cluster::write_id* own_id, applied_entry&
     responses_.add_events(applied.result.events);
   if (write) {
     arrivals_.push_back(write->arrived_at);
+    if (write->is_lone)
+      commit_time_.add(context_.now() - write->arrived_at, context_.now());
     for (auto& waiting : write->reads)
       start_read(std::move(waiting), write->arrived_at);
   }
@@ -355,7 +355,10 @@ void client_service::fail_if_unavailable() {
 }
 
 void client_service::fail_pending(instant cutoff) {
-  for (auto& pending : outbox_.take_timed_out(cutoff)) {
+  auto writes = outbox_.take_timed_out(cutoff);
+  if (!writes.empty())
+    responses_.add_requests_timed_out();
+  for (auto& pending : writes) {
     const bool may_take_effect = pending.sequence != 0;
     fail(std::move(pending), may_take_effect);
   }

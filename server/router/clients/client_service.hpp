@@ -2,6 +2,7 @@
 // The requests of this node's own clients, from their arrival until their reply.
 
 #include "server/replication/core.hpp"
+#include "server/replication/recent_minimum.hpp"
 #include "server/replication/request_timer.hpp"
 #include "server/replication/staleness_bound.hpp"
 #include "server/router/clients/blocked_requests.hpp"
@@ -85,6 +86,8 @@ class client_service {
   const blocked_requests& blocked() const { return blocked_; }
   /// Latency of writes, from arrival until they are applied here.
   const histogram& write_latency() const { return write_latency_; }
+  /// The same for the fastest recent write that had no other ahead of it; 0 if there has been none.
+  duration commit_time() const { return commit_time_.value(); }
   /// For how long the oldest forwarded write has waited to be applied; 0 if there is none.
   duration longest_write_wait() const {
     return outbox_.has_in_flight() ? context_.now() - outbox_.front().arrived_at : duration(0);
@@ -157,6 +160,7 @@ class client_service {
   instant next_timeout_check_ = never;
   std::vector<instant> arrivals_; ///< of the writes applied since `on_batch_applied`
   histogram write_latency_;
+  replication::recent_minimum commit_time_;
 };
 
 } // namespace troupe::router

@@ -111,6 +111,7 @@ resp::response_batch response_builder::take(std::shared_ptr<const resp::node_sta
   batch.status = std::move(status);
   batch.unix_origin = current_.unix_origin;
   batch.is_out_of_memory = current_.is_out_of_memory;
+  batch.pace = current_.pace;
   reported_ = current_;
   batch.responses = resp::take_batch(responses_);
   batch.returns_credit = window_.spend(sizeof batch + std::exchange(bytes_, 0));

@@ -29,6 +29,7 @@ class response_builder {
   /// Adds the notifications and publications of an operation that gets no reply here.
   void add_events(std::vector<store::event>& events) { add_events(events, std::nullopt, false); }
   void add_events_skipped();
+  void add_requests_timed_out() { add(resp::requests_timed_out{}, 0); }
   void add_reply(cluster::request_key key, cluster::typed_reply reply);
   /// @param message  one line that begins with its code
   void add_error(cluster::request_key key, std::string_view message);
@@ -56,16 +57,21 @@ class response_builder {
   /// Makes the batch include the node's status.
   void request_status() { needs_status_ = true; }
 
-  /// See `resp::response_batch` for these two.
+  /// See `resp::response_batch` for these three.
   void set_unix_origin(std::chrono::microseconds origin) { current_.unix_origin = origin; }
   void set_out_of_memory(bool is_out_of_memory) { current_.is_out_of_memory = is_out_of_memory; }
+  void set_pace(resp::write_pace pace) { current_.pace = pace; }
+  const resp::write_pace& pace() const { return current_.pace; }
+  /// Whether a change of the pace deserves a batch of its own.
+  void set_awaits_progress(bool awaits) { awaits_progress_ = awaits; }
 
-  /// Whether the caller should `take` a batch. Without responses, a batch is due only if the clock or the
-  /// verdict on `maxmemory` has changed.
+  /// Whether the caller should `take` a batch. Without responses, a batch is due only if the clock, the
+  /// verdict on `maxmemory` or an awaited pace has changed.
   bool is_due() const {
     const bool has_changed =
         abs(current_.unix_origin - reported_.unix_origin) > std::chrono::milliseconds(1) ||
-        current_.is_out_of_memory != reported_.is_out_of_memory;
+        current_.is_out_of_memory != reported_.is_out_of_memory ||
+        (awaits_progress_ && current_.pace.applied_everywhere != reported_.pace.applied_everywhere);
     return !responses_.empty() || needs_status_ || (has_changed && has_room());
   }
   bool needs_status() const { return needs_status_; }
@@ -77,6 +83,7 @@ class response_builder {
   struct node_state {
     std::chrono::microseconds unix_origin{0};
     bool is_out_of_memory = false;
+    resp::write_pace pace{};
   };
 
   void add(resp::response&& response, std::size_t bytes);
@@ -91,6 +98,7 @@ class response_builder {
   std::vector<resp::response> responses_;
   std::size_t bytes_ = 0;
   bool needs_status_ = false;
+  bool awaits_progress_ = false;
   node_state current_;
   node_state reported_;
   store::user_table_ptr users_;                            ///< known to the client network actor

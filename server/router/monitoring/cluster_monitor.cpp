@@ -272,6 +272,14 @@ bool cluster_monitor::update_report(bool is_loading, bool is_memory_exhausted) {
   return true;
 }
 
+void cluster_monitor::set_too_slow(bool is_too_slow) {
+  if (std::exchange(local_report_.is_too_slow.value, is_too_slow) == is_too_slow)
+    return;
+  update_condition();
+  report_now();
+  context_.responses.request_status();
+}
+
 // ---- memory
 
 const cluster::status_report* cluster_monitor::report_of(replica_id id) const {

@@ -31,6 +31,7 @@ class cluster_monitor {
 
   /// This node's condition, as of the last `check` or change of its report.
   cluster::member_condition condition() const { return condition_; }
+  cluster::member_condition condition_of(replica_id id) const;
 
   /// Returns whether the peer's condition has changed, or it has begun or ceased to drain or to lack memory.
   /// @param address  the sender's peer address
@@ -68,6 +69,8 @@ class cluster_monitor {
   /// Brings the flags behind this node's condition up to date, and reports a change to the peers at once.
   /// Returns whether there was one.
   bool update_report(bool is_loading, bool is_memory_exhausted);
+  /// See `status_report::is_too_slow`.
+  void set_too_slow(bool is_too_slow);
   void set_snapshotting(bool is_active);
   /// Call when a snapshot of this node has been stored, or has failed.
   void on_snapshot_ended(bool is_stored);
@@ -99,7 +102,6 @@ class cluster_monitor {
   };
 
   bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
-  cluster::member_condition condition_of(replica_id id) const;
   bool is_stalled(replica_id id) const;
   void update_condition();
   /// Null if the member has sent none.

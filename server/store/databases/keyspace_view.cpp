@@ -87,7 +87,8 @@ void keyspace_view::make_room(db_context& owner, std::uint64_t bytes) {
   const auto level = owner.gauges.budget->level_after(bytes);
   const bool must_drop_all = level >= memory_level::critical && bytes > 0;
   for (auto* const view : owner.views)
-    if (!view->is_dropped_ && (must_drop_all || view->exceeds_allowance(level))) {
+    if (!view->is_dropped_ &&
+        (must_drop_all || std::cmp_greater(view->retained_bytes_, view->allowance(level)))) {
       view->drop();
       // Until it is freed, the old data shares nodes with the new, and writes keep copying them.
       if (bytes > 0 || level != memory_level::ok)
@@ -97,10 +98,17 @@ void keyspace_view::make_room(db_context& owner, std::uint64_t bytes) {
 
 /// A snapshot keeps pace with the writes, and so stays below the first allowance; see
 /// `replicated_state::is_part_overdue`. When memory is short, a view that holds little is not the cause.
-bool keyspace_view::exceeds_allowance(memory_level level) const {
+std::size_t keyspace_view::allowance(memory_level level) const {
   const auto minimum = owner_->min_view_allowance;
-  return static_cast<std::size_t>(retained_bytes_) >
-         (level == memory_level::ok ? minimum + data_bytes_ / 3 : minimum / 2 + data_bytes_ / 64);
+  return level == memory_level::ok ? minimum + data_bytes_ / 3 : minimum / 2 + data_bytes_ / 64;
+}
+
+bool keyspace_view::has_room(const db_context& owner) {
+  return std::ranges::all_of(owner.views, [&owner](const keyspace_view* view) {
+    const auto bytes = view->allowance(memory_level::ok);
+    return view->is_dropped_ || (std::cmp_less(view->retained_bytes_, bytes / 4 * 3) &&
+                                 owner.gauges.budget->level_after(bytes) == memory_level::ok);
+  });
 }
 
 void keyspace_view::drop() {

@@ -53,6 +53,8 @@ class keyspace_view {
   /// @param bytes  what the next write may copy; 0 if none is about to run. Otherwise the data of a dropped
   ///   view is unshared on return.
   static void make_room(db_context& owner, std::uint64_t bytes);
+  /// Whether each view is well within its allowance, and the process could afford all of that.
+  static bool has_room(const db_context& owner);
 
  private:
   struct part {
@@ -66,7 +68,7 @@ class keyspace_view {
   };
 
   void register_with_owner(std::size_t data_bytes);
-  bool exceeds_allowance(memory_level level) const;
+  std::size_t allowance(memory_level level) const;
   void release(part& passed);
   void release_lazily();
 

@@ -2,6 +2,7 @@
 //
 //   node bulk.mjs PORT writes|reads|both|small MEGABYTES [CA_FILE]
 //   node bulk.mjs PORT oversized                                      prints the errors instead
+//   node bulk.mjs PORT count                                          increments a key until its input ends, and prints how often
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import Redis from "ioredis";
@@ -13,6 +14,13 @@ if (shape === "oversized") {
   const pairs = Array.from({ length: 20_000 }, (_, n) => [n, "x".repeat(1000)]).flat();
   for (const result of await Promise.allSettled([client.incr("n"), client.set("k", "x".repeat(20e6)), client.mset(pairs)]))
     console.log(result.reason?.message ?? result.value);
+} else if (shape === "count") {
+  let count = 0;
+  for (process.stdin.resume(); !process.stdin.readableEnded; count += 10) {
+    await Promise.all(Array.from({ length: 10 }, () => client.incr("counter")));
+    await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+  console.log(count);
 } else {
   const pipeline = client.pipeline();
   for (let n = 0; n < megabytes * { writes: 1000, reads: 1000, both: 100, small: 20_000 }[shape]; ++n) {

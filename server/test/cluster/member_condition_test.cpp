@@ -28,12 +28,12 @@ std::string table_row(member_condition condition) {
   const auto* const exhaustion = condition.stops_growth(enough, data, true)    ? "yes"
                                  : condition.stops_growth(enough, data, false) ? "without a spare majority"
                                                                                : "no";
-  return fmt::format("| `{}` | {} | {} | {} | {} | {} | {} | {} |", condition.name(),
+  return fmt::format("| `{}` | {} | {} | {} | {} | {} | {} | {} | {} |", condition.name(),
                      choose(condition.clients(), {"are served", "wait", "get `-LOADING`", "get `-OOM`"}),
                      choose(condition.listeners(), {"stay", "leave after a silence", "are disconnected"}),
                      condition.is_ready() ? "yes" : "no", condition.is_up() ? "yes" : "no",
-                     choose(condition.leadership(), {"may lead", "is passed over", "hands over"}), limit,
-                     exhaustion);
+                     choose(condition.leadership(), {"may lead", "is passed over", "hands over"}),
+                     choose(condition.pace(), {"yes", "if most members lag", "no"}), limit, exhaustion);
 }
 
 } // namespace

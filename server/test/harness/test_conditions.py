@@ -1,11 +1,13 @@
 """What the clients of every node get while one node is in each condition (server/docs/reference/conditions.md)."""
 import contextlib
+import os
 import threading
 import time
 
 import pytest
 
 from client import Refusal, command
+from node import Process
 from test_links import MBIT, start_behind_relay
 from test_reload import MIB, RELOAD, PackedHashes, crawling, fill, limit
 
@@ -149,6 +151,22 @@ def test_stalled(cluster):
         own.expect_disconnection()
 
 
+@pytest.mark.large
+def test_a_stalled_leader(cluster):
+    """Its disk hangs. A leader neither lags nor catches up for longer than a moment, because entries commit on it first."""
+    node, others = start(cluster, "leader")
+    own, *listeners = listen(cluster, [node, *others])
+    disk = Process(cluster, "disk", ["strace", "-fqo", os.devnull, "-p", node.child.pid, "--trace=fdatasync",
+                                     "--inject=fdatasync:delay_enter=100000000"]).start()
+    with writing(cluster, others[0], 10):
+        await_condition(cluster, others[0], node, "stalled")
+        expect_service(cluster, others, listeners)
+        assert node.info("raft_unready_reason")
+    disk.kill()
+    await_condition_to_end(cluster, node)
+    expect_service(cluster, [node, *others], [own])
+
+
 @pytest.mark.parametrize("role", ["follower", pytest.param("leader", marks=pytest.mark.large)])
 def test_loading(cluster, role):
     node, others = start(cluster, role)
@@ -230,3 +248,20 @@ def test_halted_while_it_runs(cluster):
     await_condition(cluster, others[0], node, "halted")
     expect_service(cluster, others, listeners)
     expect_refusal(node, "OOM The data does not fit")
+
+
+@pytest.mark.large
+def test_deletions_bring_back_a_cluster_whose_majority_is_short_of_memory(cluster):
+    large, *small = group = cluster.add_group("a", "--maxmemory=1gb")
+    for node in small:
+        limit(cluster, node, "ulimit", 400 * MIB)
+    cluster.make_leader(cluster.start(group)[0])
+    with pytest.raises(Refusal, match="^OOM The node a[23] is out of memory"):
+        fill(large, "key", 7000, 450 * MIB)
+    for node in group:
+        with pytest.raises(Refusal, match="^OOM"):
+            node.call("SET", "more", "x" * MIB)
+    for first in range(0, large.call("DBSIZE") // 2, 100):
+        large.call("DEL", *(f"key{n}" for n in range(first, first + 100)))
+    for node in group:
+        cluster.wait(f"a write through {node}", lambda: node.call("SET", "more", "x" * MIB))

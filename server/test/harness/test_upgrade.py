@@ -2,10 +2,12 @@
 import contextlib
 import itertools
 import os
+import threading
 import time
 
 import pytest
 
+from bulk_jobs import reader_and_writer_on, running, sessions
 from client import Refusal, command
 from survival.attacks import limit_memory, replace_bitmap_in_scripts, write_bitmaps
 from workloads import LongStrings, Writer, any_tag_of, owns_tag, scripts_after_eviction
@@ -249,6 +251,42 @@ def test_commands_have_the_same_effects_in_a_mixed_group(cluster, upgrade):
         upgrade.start_as("new", node)
     new.await_info("raft_cluster_version", upgrade.new_version)
     assert keeps_used_script(new)
+
+
+def test_a_group_is_upgraded_under_a_bulk_load(cluster, upgrade):
+    """The job and the small clients run through a node that stays up, which is first an old one and then a new one."""
+    @contextlib.contextmanager
+    def bulk_load(node):
+        has_ended, batch = threading.Event(), [*sessions(20_000), command("INCR", "batches")]
+
+        def send():
+            with node.connect() as connection:
+                while not has_ended.is_set():
+                    batches.append(connection.pipeline(batch))
+        with running(cluster, reader_and_writer_on([node])):
+            job = cluster.in_background(send)
+            yield
+            has_ended.set()
+            job.join()
+
+    def renew(node):
+        node.stop()
+        upgrade.launch("new", node)
+        cluster.wait(f"{node} to catch up", lambda: node.call("GET", "batches"))
+
+    batches, (first, second, third) = [], upgrade.start_old_group("a")
+    cluster.make_leader(second)
+    with bulk_load(third):
+        renew(first)
+    with bulk_load(first):
+        renew(second)
+        assert first.info("raft_cluster_version") == upgrade.old_version
+        cluster.wait("pacing before the version rises", lambda: first.number("raft_paced_waits"))
+        renew(third)
+        first.await_info("raft_cluster_version", upgrade.new_version)
+        cluster.wait("a peer to set the pace", lambda: first.info("raft_pacing_node") in (second.name, third.name))
+    assert batches == list(range(1, len(batches) + 1))
+    cluster.compare_checksums(first)
 
 
 def fill(node, prefix):

@@ -111,6 +111,8 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
       {router_frame{cluster::leader_busy{cluster::script_kind::function, duration(2)}},
        "0b000000 03 07 01 0200000000000000"},
       {router_frame{cluster::leader_idle{}}, "02000000 03 0c"},
+      {router_frame{cluster::progress_request{true}}, "03000000 03 0e 01"},
+      {router_frame{cluster::progress_report{{2}, 3}}, "12000000 03 0f 0200000000000000 0300000000000000"},
       {router_frame{cluster::kill_script{2, cluster::script_kind::function, {{3, 4}, "w", 5}}},
        "1c000000 03 08 0200000000000000 01 03000000 04000000 0100000077 05000000"},
       {router_frame{cluster::kill_response{2, cluster::kill_result::not_busy}},

@@ -133,7 +133,11 @@ TEST_CASE_FIXTURE(redis_fixture, "input is paused while too many commands are pe
   CHECK(reply(":1\r\n") == ":1\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "input is paused while the pending commands are too large") {
+struct unpaced_fixture : redis_fixture {
+  unpaced_fixture() : redis_fixture({.write_window = {.allowance = SIZE_MAX}}) {}
+};
+
+TEST_CASE_FIXTURE(unpaced_fixture, "input is paused while the pending commands are too large") {
   const std::string value(resp::max_command_bytes - 2 * resp::request_overhead_bytes, 'x');
   for (int n = 0; n < 3; ++n)
     send("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n");

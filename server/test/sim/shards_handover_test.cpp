@@ -172,6 +172,23 @@ TEST_CASE_FIXTURE(interrupted_moves, "shards: a snapshot at any step of a move k
   check_filled();
 }
 
+TEST_CASE("shards: a leader that reloads while it imports chunks can import again") {
+  shards_fixture shards({.replicas = 1});
+  shards.fill();
+  auto& importer = shards.shard(shards_fixture::target);
+  const auto node = importer.ids().front();
+  importer.set_storage_latency(node, 50ms);
+  const auto mover = shards.begin_move(shards.leader(shards_fixture::source), shards_fixture::target);
+  shards.await([&] { return shards.state(shards_fixture::target).incoming.has_value(); });
+  importer.memory_of(node).is_fragmented = true;
+  shards.await([&] { return !importer.memory_of(node).is_fragmented; });
+  shards.await_reply(mover);
+  shards.settle();
+  if (shards.holder() == shards_fixture::source)
+    CHECK(shards.move(shards_fixture::source, shards_fixture::target) == shards_fixture::ok);
+  shards.check_filled();
+}
+
 TEST_CASE_FIXTURE(shards_fixture, "shards: old statuses and chunks do not undo a later write") {
   fill();
   REQUIRE(call(source, "SET {b}k old") == ok);

@@ -1,0 +1,24 @@
+#pragma once
+
+#include "server/sim/server_cluster.hpp"
+
+namespace troupe::testkit::chaos {
+
+/// What slows a bulk job down, besides nodes that apply at different rates.
+enum class bulk_obstacle {
+  none,
+  slow_follower, ///< it is ten times slower than the others, so the job must not wait for it
+  snapshot,      ///< the job allocates far more than it sends, and a node's snapshot falls behind
+};
+
+/// Sends a long pipeline through a random node of a healthy cluster, and checks that small requests on all
+/// nodes are answered within a bound meanwhile, and that no write fails. Returns the violations.
+///
+/// The job is as long as 25 windows, so it is cheap only with a lowered `server_settings::write_window`. The
+/// obstacle `snapshot` needs small parts and a slow disk to arise; otherwise it is like `none`.
+std::vector<std::string> check_bulk_job(server_cluster& cluster, bulk_obstacle obstacle, random_source& rng);
+
+/// Checks that the windows of all nodes become empty, once no client writes. Returns the violations.
+std::vector<std::string> check_windows_are_empty(server_cluster& cluster);
+
+} // namespace troupe::testkit::chaos
