@@ -223,8 +223,8 @@ bool snapshot_scheduler::has_turn() {
     due_since_.reset();
     return false;
   }
-  if (paces_writes_) // a bulk job waits for each node's snapshot, so turns would add up
-    return true;
+  if (paces_writes_) // a bulk job waits for each node's snapshot, so they come late, and all at once
+    return backlog >= max_backlog;
   const auto& members = state_.cluster().members();
   const auto rank =
       std::ranges::count_if(members, [this](const auto& node) { return node.id < context_.self(); });
