@@ -95,7 +95,9 @@ bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
 bool needs_memory(const store::keyspace_state& state, const cluster::operation& op) {
   const auto is_denyoom = [&](const auto& holder) {
     const auto* const info = store::find_command(holder.command.args());
-    return info && info->version <= state.version && info->has(store::command_flag::denyoom);
+    return info && info->version <= state.version &&
+           (info->has(store::command_flag::denyoom) ||
+            (info->has(store::command_flag::may_grow) && store::exceeds_hard_limit(state)));
   };
   if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
     return std::ranges::any_of(transaction->commands, is_denyoom);
