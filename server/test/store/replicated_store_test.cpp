@@ -165,6 +165,17 @@ TEST_CASE("sessions: a new session opens only by replacing the current one") {
   CHECK(log.write({"new", 1}, incr) == ":1\r\n");
 }
 
+TEST_CASE("a snapshot from before the first session keeps all commands enabled") {
+  applied_log log, copy;
+  std::string text;
+  for (const auto snapshot = log.state.take_snapshot(); !snapshot->write_chunk(text, 10);) {
+  }
+  const auto reader = copy.state.make_snapshot_reader();
+  REQUIRE(read_in_chunks(*reader, text, 1) == std::nullopt);
+  copy.state.load_snapshot(*reader);
+  CHECK(copy.state.read(0, run_command{{"HTTL", "h", "FIELDS", "1", "f"}}, {}, {}).reply.starts_with('*'));
+}
+
 TEST_CASE("sessions: sequence numbers, members and the clock offset survive a snapshot") {
   applied_log log;
   log.open("s", "");
