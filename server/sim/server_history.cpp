@@ -178,7 +178,8 @@ class reference_store final : public replay::model {
         is_misdirected(result.outcome) || lacks_room(result.reply) ||
         (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
       return std::nullopt;
-    if (is_retry)
+    // The error of a blocking command counts as a read, also if a node has logged it in place of the command.
+    if (is_retry && !(payload && is_refused(payload->operation)))
       outcome.violations.push_back(fmt::format("applied exactly once: entry {} repeats {}", entry.index.value,
                                                to_string(describe(payload->operation))));
     return std::move(result.reply);
