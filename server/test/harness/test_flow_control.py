@@ -138,7 +138,8 @@ def test_libraries_with_their_defaults_count_exactly(cluster, name):
     has_ended.set()
     for thread in threads:
         thread.join()
-    assert int(leader.call("GET", "counter")) == len(counts) + sum(int(counter.communicate()[0]) for counter in counters)
+    expected = len(counts) + sum(int(counter.communicate()[0]) for counter in counters)
+    assert int(leader.call("GET", "counter")) == expected
 
 
 def test_a_client_behind_a_blocking_command_is_read_to_its_end(cluster):
