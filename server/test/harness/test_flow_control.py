@@ -18,6 +18,7 @@ from client import Refusal, command
 from cluster import ROOT
 from node import Process
 from test_links import MB, MBIT, slow_all, start_behind_relay, without_election, write_from_sixty_clients
+from test_reload import MIB, limit
 
 REQUEST_TIMEOUT = 5  # the default, in seconds
 
@@ -107,6 +108,7 @@ def test_a_lock_is_granted_before_it_expires(cluster):
     with running(cluster, [client]):
         follower.call("BGSAVE", "SCHEDULE")
         pipe(cluster, leader, writes).join()
+    cluster.say(f"the longest wait: {max(client.waits):.3f} s")
     assert max(client.waits) < 0.25
 
 
@@ -295,3 +297,31 @@ def test_a_pipe_of_five_gigabytes_takes_constant_memory_and_a_bounded_log(cluste
     loader.stdin.close()
     assert loader.wait() == 0
     assert all(node.number("rdb_saves") >= 10 for node in group)
+
+
+@pytest.mark.parametrize("size", [100, 10_000])
+def test_full_nodes_peak_no_higher_than_those_of_the_previous_release(cluster, old_release, size):
+    def peak_of(name, programs):
+        leader, *_ = group = cluster.add_group(name)
+        for node in group:
+            node.programs = programs
+            limit(cluster, node, "ulimit", 500 * MIB)
+        cluster.make_leader(cluster.start(group)[0])
+        cluster.wait("the default of maxmemory", lambda: leader.number("maxmemory"))
+        writes = []
+        while leader.number("used_memory") < 0.9 * leader.number("maxmemory"):
+            batch = [command("SET", len(writes) + n, cluster.random.randbytes(size)) for n in range(2 * MB // size)]
+            pipe(cluster, leader, batch).join()
+            writes += batch
+        cluster.random.shuffle(writes)
+        for node in group:
+            node.call("BGSAVE", "SCHEDULE")
+        pipe(cluster, leader, writes * 2).join()
+        for node in group:
+            cluster.wait("the last write", lambda: node.call("DBSIZE"))
+        peak = max(node.take_peak() for node in group)
+        for node in group:
+            node.kill()
+        cluster.say(f"{name}: {peak // MB} MB")
+        return peak
+    assert peak_of("new", cluster.programs) <= peak_of("old", old_release)
