@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 #include <fstream>
 #include <memory>
+#include <set>
 
 namespace troupe::check {
 
@@ -25,6 +26,7 @@ struct history_options {
   double time_limit_s = 10;
   std::size_t memory_mib = 256;
   std::string json;
+  std::string initial_value;
 };
 
 std::optional<history::format> parse_format(const std::string& name) {
@@ -32,6 +34,36 @@ std::optional<history::format> parse_format(const std::string& name) {
     if (to_string(candidate) == name)
       return candidate;
   return std::nullopt;
+}
+
+/// Adds a put of the value to each key, before all other operations.
+void add_initial_puts(history::operations& operations, const std::string& value) {
+  const auto time =
+      std::max(std::ranges::min(operations, {}, &history::operation::call_time).call_time, INT64_MIN + 1) - 1;
+  std::set<std::string> keys;
+  for (const auto& op : operations)
+    keys.insert(op.key);
+  for (const auto& key : keys) {
+    auto& put = operations.emplace_back();
+    put.client = "--initial-value";
+    put.kind = history::operation_kind::put;
+    put.key = key;
+    put.value = value;
+    put.call_time = put.return_time = time;
+    put.completion = history::completion::ok;
+  }
+}
+
+std::string possible_initial_value(const history::operations& operations,
+                                   const history::counterexample& example) {
+  if (example.conflict.empty())
+    return {};
+  const auto& offender = example.conflict[example.offending_index];
+  const bool follows_write = std::ranges::any_of(operations, [&](const history::operation& op) {
+    return op.key == example.key && op.kind != history::operation_kind::get && op.applied &&
+           op.completion == history::completion::ok && op.return_time < offender.call_time;
+  });
+  return follows_write ? "" : offender.result.value_or(offender.expected);
 }
 
 checked_file check_history_file(const std::string& path, const history_options& options) {
@@ -45,19 +77,25 @@ checked_file check_history_file(const std::string& path, const history_options& 
                                     path));
     const std::chrono::nanoseconds time_limit(static_cast<std::int64_t>(options.time_limit_s * 1e9));
     if (options.format == list_append || (options.format == "any" && transactions::is_list_append(text))) {
+      if (!options.initial_value.empty())
+        throw usage_error(fmt::format("{}: has lists, to which --initial-value does not apply", path));
       const auto history = transactions::read(text);
       file.operations = history.transactions.size();
       file.txn_result = transactions::check(history, time_limit);
       return file;
     }
     const auto explicit_format = parse_format(options.format);
-    const auto operations = history::read(text, explicit_format);
+    auto operations = history::read(text, explicit_format);
     file.format = explicit_format ? *explicit_format : *history::detect_format(text);
     file.operations = operations.size();
     history::check_limits limits;
     limits.time = time_limit;
     limits.memory_bytes = options.memory_mib * mebibyte;
+    if (!options.initial_value.empty())
+      add_initial_puts(operations, options.initial_value);
     file.result = history::check(operations, limits);
+    if (file.result.counterexample)
+      file.possible_initial_value = possible_initial_value(operations, *file.result.counterexample);
   } catch (const history::read_error& error) {
     file.error = error.what();
     file.error_line = error.line;
@@ -143,6 +181,8 @@ void add_history_command(CLI::App& app, exit_status& status) {
                    "Memory limit in MiB; if exceeded, the verdict is unknown")
       ->check(CLI::Range(std::size_t{1}, max_mebibytes))
       ->capture_default_str();
+  command->add_option("--initial-value", options->initial_value,
+                      "The value of every key before its first write, such as 0 (default: none)");
   command->add_option("--json", options->json, "Write a JSON report to this file; - for standard output");
   command->callback([options, &status] { status = check_history_files(*options); });
 }

@@ -112,6 +112,10 @@ std::string format_text(const checked_file& file) {
     const auto time_unit = file.format == history::format::troupe ? history::time_unit::counter
                                                                   : history::time_unit::line_numbers;
     text += indented(describe(*result.counterexample, time_unit));
+    if (!file.possible_initial_value.empty())
+      text += fmt::format(
+          "  no write had completed by then; if keys start with that value, pass --initial-value '{}'\n",
+          printable(file.possible_initial_value));
   } else if (result.verdict == verdict::unknown) {
     text += indented(result.unknown_reason + "; try a higher --time-limit or --memory\n");
   }

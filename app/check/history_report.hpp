@@ -18,6 +18,8 @@ struct checked_file {
   history::check_result result;
   /// Set instead of `format` and `result` for a list-append history.
   std::optional<transactions::check_result> txn_result;
+  /// A value that the counterexample observes before any write has completed; empty if there is none.
+  std::string possible_initial_value;
   std::string error;          ///< empty if the file was read
   std::size_t error_line = 0; ///< 0 if the error has no line number
 };

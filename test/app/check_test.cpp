@@ -45,6 +45,18 @@ std::string hard_history() {
 
 TEST_SUITE_BEGIN("troupe-check history");
 
+TEST_CASE("a register can have an initial value, and an early read of one gets a hint") {
+  const temp_directory dir;
+  const std::string read = "{:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value 0}\n";
+  const std::string write =
+      "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n";
+  CHECK(contains(check(dir, {"history", "-"}, read + write).out, "--initial-value '0'"));
+  CHECK_FALSE(contains(check(dir, {"history", "-"}, write + read).out, "--initial-value"));
+  CHECK(check(dir, {"history", "--initial-value", "0", "-"}, read + write).status == 0);
+  CHECK(check(dir, {"history", "--initial-value", "0", "-"}, write + read).status == 1);
+  CHECK(check(dir, {"history", "--initial-value", "2", "-"}, read + write).status == 1);
+}
+
 TEST_CASE("exit status is 0 for linearizable, 1 for not linearizable and 2 for unknown") {
   const temp_directory dir;
   dir.write("good", good_history);

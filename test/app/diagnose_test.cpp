@@ -57,6 +57,20 @@ std::string words_of(const sim_result& result) {
   return text;
 }
 
+/// The findings that a variant's failure in this scenario is blamed on. A likely one ends with `?`.
+names causes_of(const std::string& variant, const std::string& scenario) {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", scenario});
+  names causes;
+  for (const auto& finding : result.report["findings"].GetArray())
+    if (!finding["fails"].Empty()) {
+      const bool is_likely = !finding["likely_fails"].Empty();
+      causes.insert(finding["rule"].GetString() + std::string(is_likely ? "?" : ""));
+      CHECK(contains(words_of(result), "likely fails") == is_likely);
+    }
+  return causes;
+}
+
 sim_result check_innocent(const std::string& variant) {
   const temp_directory dir;
   auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", hard_runs});
@@ -433,6 +447,76 @@ TEST_CASE("a finding of several runs says that its figures are from one") {
       diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4,advanced-2"});
   CHECK_MESSAGE(contains(words_of(result), "in 2 runs. This case and its figures are from crash-4."),
                 result.out);
+}
+
+TEST_CASE("a failed scenario without a proven cause gets a likely one") {
+  CHECK(causes_of("waits-for-newline", "simple-1") == names{"answers-nothing?"});
+  CHECK(causes_of("drops-requests", "crash-4") == names{"dropped-requests?"});
+  CHECK(causes_of("keeps-vote+no-log-in-requests", "crash-4") == names{"elections-without-votes?"});
+  CHECK(causes_of("waits-for-heartbeat+election-churn+answers-own-only",
+                  "advanced-1,advanced-2,advanced-3,advanced-4") == names{"unanswered-put?"});
+  CHECK(causes_of("waits-for-heartbeat+hasty-elections+goes-back-by-one", "advanced-3") ==
+        names{"election-churn?", "slow-repair?"});
+}
+
+TEST_CASE("a crash is the cause only if it is the first failure") {
+  CHECK(causes_of("crashes-late", "simple-1") == names{"crash"});
+  CHECK(causes_of("crashes-late+garbles-values", "simple-1") == names{"unwritten-value?"});
+}
+
+TEST_CASE("misplaced entries are named as what keeps the logs from being checked") {
+  const temp_directory dir;
+  const auto result =
+      diagnose(dir, link_replica(dir, "variant.py", "sends-newest-only"), {"--only", "survey,advanced-1"});
+  CHECK(rules_in(result, "violation").contains("misplaced-entry"));
+  CHECK_FALSE(rules_in(result, "violation").contains("vote-for-stale-log"));
+  CHECK_FALSE(contains(words_of(result), "(see --protocol)"));
+}
+
+TEST_CASE("the summary gives each lost tier a reason and a remedy") {
+  const temp_directory dir;
+  const auto words = words_of(
+      diagnose(dir,
+               link_replica(dir, "variant.py",
+                            "waits-for-heartbeat+many-heartbeats+followers-answer+fails-while-leaderless"),
+               {"--only", "simple-2,partition-4"}));
+  const auto summary = words.substr(words.find("Tiers for messages"));
+  for (const auto* part : {"for its first append. Send a put's appends at once",
+                           "can cost a tier for messages", "Send heartbeats less often",
+                           "another replica. Answer the entries", "The retries of", "Queue requests"})
+    CHECK_MESSAGE(contains(summary, part), part, " in ", summary);
+}
+
+TEST_CASE("only a diagnosis cuts a retry loop short, and only once the run has failed") {
+  const temp_directory dir;
+  const auto is_partial = [](const sim_result& result) {
+    return result.report["runs"][0]["partial"].GetBool();
+  };
+  const auto failing = link_replica(dir, "variant.py", "stale-redirects+garbles-values");
+  const auto cut = diagnose(dir, failing, {"--only", "crash-4"});
+  CHECK(is_partial(cut));
+  CHECK(contains(cut.out, "counts are partial: crash-4"));
+  CHECK_FALSE(is_partial(simulate(dir, {"--replica", failing, "crash-4", "--seed", "1"})));
+  CHECK_FALSE(
+      is_partial(diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4"})));
+}
+
+TEST_CASE("a run that the time limit ends reports what it has shown") {
+  const temp_directory dir;
+  const auto result = diagnose(dir, link_replica(dir, "variant.py", "crashes-and-crawls"),
+                               {"--time-limit", "10", "--jobs", "1"});
+  REQUIRE_MESSAGE(result.report["runs"].Size() == 1, result.out);
+  CHECK(result.report["runs"][0]["partial"].GetBool());
+  CHECK(result.report["findings"][0]["rule"] == "crash");
+}
+
+TEST_CASE("a follower whose replies look like appends is not said to lead") {
+  const temp_directory dir;
+  const auto protocol =
+      dir.write("p.json", R"({"vote": [], "append": [{"type": "append"}, {"type": "append_reply"}]})");
+  const auto result = simulate(dir, {"--replica", link_replica(dir, "variant.py", "never-commits"),
+                                     "simple-1", "--seed", "1", "--protocol", protocol});
+  CHECK_MESSAGE(contains(result.out, "  Only 000"), result.out);
 }
 
 } // namespace troupe::test::diagnose_test

@@ -327,6 +327,15 @@ TEST_CASE_FIXTURE(fixture, "a program that bypasses the preloaded library needs 
   CHECK(contains(refusal({.program = script("unset LD_PRELOAD; " + python_probe)}), "LD_PRELOAD"));
 }
 
+TEST_CASE_FIXTURE(fixture, "a static program runs on virtual time if it only reads files and prints") {
+  const auto after = [&](const std::string& command) {
+    return refusal({.program = script(command + " && exec " + python_probe + R"( "$@")")});
+  };
+  CHECK(after("env -i /sbin/ldconfig -p | grep -q libc.so") == "answered pong");
+  CHECK(contains(after("/sbin/ldconfig -X -C " + dir.path() + "/cache"), "import uuid"));
+  CHECK_FALSE(std::filesystem::exists(dir / "cache"));
+}
+
 TEST_CASE_FIXTURE(fixture, "a replica that does what virtual time does not cover needs real time") {
   dir.write("old", "");
   CHECK(contains(refusal({.directory = dir.path()}, "change_removed_file"), "attributes"));

@@ -3,6 +3,8 @@
 
 A bug is named if its rule is among the findings, and is first if no other violation comes before it. A legal design
 must have no violation. Advice on progress is listed for it, with the runs that show it, and so are its failed runs.
+A failed scenario of a bug has its true cause if it is blamed on the bug's rule, or on a finding that is marked as its
+effect. The others are counted by what they are blamed on: only a symptom, another rule, or nothing.
 The exit status is 1 if a legal design has a violation.
 """
 
@@ -39,12 +41,22 @@ def judge_bug(rule, report):
     return "missed" if rule not in rules else "first" if rules[0] == rule else "named", " ".join(rules)
 
 
+def judge_failures(rule, report):
+    """Returns a verdict for each failed scenario of the course, with the findings that it is blamed on."""
+    for run in report["runs"]:
+        if run["course"] and not run["passed"]:
+            blamed = [found for found in report["findings"] if run["scenario"] in found["fails"]]
+            names = [found["rule"] for found in blamed]
+            is_true = any(rule in (found["rule"], *found["may_follow_from"]) for found in blamed)
+            yield "true cause" if is_true else "no cause" if not blamed else "symptom" if names == [run.get("symptom", {}).get("rule")] else "other rule", names
+
+
 def judge_design(report):
     findings = [found for found in report["findings"] if found["rule"] not in GRADES]
     notes = [f"{found['rule']} in {','.join(found['runs'])}" for found in findings]
     notes += [f"{run['scenario']} failed" for run in report["runs"] if not run["passed"]]
     verdict = "accused" if any(found["kind"] == "violation" for found in findings) else "advised" if findings else "failed" if notes else "clean"
-    return verdict, "; ".join([f"{len(report['checked'])} rules held", *notes])
+    return verdict, "; ".join([f"{len(report['checked'])} rules not seen broken", *notes])
 
 
 def main():
@@ -63,15 +75,19 @@ def main():
         parser.error(f"unknown variant: {unknown[0]}")
     cases = [(name, style, options.seed + run) for name in names for style in ([options.style] if options.style else STYLES)
              for run in range(options.runs or (1 if name in bugs else 3))]
-    totals = {}
+    totals, failures = {}, []
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         reports = pool.map(lambda case: diagnose(options, case[0] + STYLES[case[1]], case[2]), cases)
         for (name, style, seed), report in zip(cases, reports):
             verdict, details = judge_bug(bugs[name][0], report) if name in bugs else judge_design(report)
             totals.setdefault(("bugs" if name in bugs else "legal designs", style), []).append(verdict)
+            for judged, blamed in judge_failures(bugs[name][0], report) if name in bugs else []:
+                failures.append(judged)
+                details += f"; {judged}" + f" ({' '.join(blamed)})" * (judged in ("symptom", "other rule"))
             print(f"{name:<25} {style} seed {seed}  {verdict:<8} {details}", flush=True)
     for (group, style), verdicts in totals.items():
         print(f"{len(verdicts)} diagnoses of {group}, {style}:", ", ".join(f"{verdicts.count(each)} {each}" for each in sorted(set(verdicts))))
+    print(f"{len(failures)} failed scenarios of bugs:", ", ".join(f"{failures.count(each)} {each}" for each in sorted(set(failures))))
     return any("accused" in verdicts for verdicts in totals.values())
 
 

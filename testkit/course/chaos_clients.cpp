@@ -225,7 +225,7 @@ void chaos_clients::finish(instant start, std::size_t) {
     if (!request.is_answered)
       ++(request.plan.kind == operation_kind::get ? log_.stats.gets_unanswered : log_.stats.puts_unanswered);
   check_linearizability();
-  if (!log_.stats.first_failure) // the run has ended early otherwise
+  if (!log_.stats.first_failure && !log_.stats.is_partial) // the run has ended early otherwise
     check_progress(start + log_.stats.elapsed);
 }
 

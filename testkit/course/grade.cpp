@@ -34,6 +34,14 @@ double min_messages(const scenario& scenario) {
          (1 - scenario.mix) * (1 - scenario.maximum_appends_batched_fraction);
 }
 
+/// Whether too many gets were not generated, even if all further requests are gets.
+bool lacks_gets_for_good(const scenario& scenario, const run_stats& stats) {
+  const auto max_planned = scenario.requests - (stats.puts - stats.gets_not_generated);
+  return !scenario.workload &&
+         static_cast<double>(stats.gets_not_generated) >
+             scenario.maximum_get_generation_fail_fraction * static_cast<double>(max_planned);
+}
+
 std::vector<std::string> failed_checks(const scenario& scenario, const run_stats& stats) {
   std::vector<std::string> failed;
   for (const auto& violation : stats.violations)
@@ -60,6 +68,13 @@ missed_rates find_missed_rates(const scenario& scenario, const run_stats& stats)
   auto& failed = missed.lines;
   if (scenario.workload) // these checks assume the course's steady workload
     return missed;
+  if (stats.is_partial) { // its open requests could still have been answered
+    missed.generated_gets = lacks_gets_for_good(scenario, stats);
+    if (missed.generated_gets)
+      failed.push_back(
+          fmt::format("{} gets not generated: more than the scenario allows", stats.gets_not_generated));
+    return missed;
+  }
   if (stats.puts_ok == 0)
     failed.emplace_back("nothing was stored");
   check_fraction(failed, "gets unanswered", stats.gets_unanswered, stats.gets,
@@ -78,6 +93,10 @@ missed_rates find_missed_rates(const scenario& scenario, const run_stats& stats)
   return missed;
 }
 
+bool is_bound_to_fail(const scenario& scenario, const run_stats& stats) {
+  return stats.first_failure || lacks_gets_for_good(scenario, stats);
+}
+
 int tier_of(double value, const tier_limits& limits) {
   for (std::size_t i = 0; i < limits.size(); ++i)
     if (value < limits[i])
@@ -89,7 +108,10 @@ verdict grade(const scenario& scenario, const run_stats& stats) {
   verdict result{failed_checks(scenario, stats), std::nullopt, stats.warnings};
   if (stats.stopped_at_max_packets)
     result.warnings.push_back(early_stop_warning(scenario, stats));
-  if (!scenario.benchmarks)
+  if (stats.is_partial)
+    result.warnings.push_back(
+        fmt::format("cut short after {:.1f} s, so its counts are partial", in_seconds(stats.elapsed)));
+  if (!scenario.benchmarks || (stats.is_partial && result.passed()))
     return result;
   const auto& limits = *scenario.benchmarks;
   const auto latency = stats.median_latency().value_or(std::numeric_limits<double>::infinity());

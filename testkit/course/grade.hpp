@@ -39,6 +39,10 @@ struct missed_rates {
 
 missed_rates find_missed_rates(const scenario& scenario, const run_stats& stats);
 
+/// Whether a run that is still in progress will fail, whatever its replicas do.
+bool is_bound_to_fail(const scenario& scenario, const run_stats& stats);
+
+/// A partial run that has not failed gets no tiers.
 verdict grade(const scenario& scenario, const run_stats& stats);
 
 } // namespace troupe::course

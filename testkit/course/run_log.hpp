@@ -149,6 +149,7 @@ struct run_stats {
   std::vector<std::string> hangs;   ///< conditions that would hang the course simulator
   std::vector<event_outcome> events;
   bool stopped_at_max_packets = false;
+  bool is_partial = false; ///< see simulation::cut_short
   duration elapsed{0};
   /// Violations of linearizability, of progress and, if the replicas' state can be inspected, of Raft's
   /// invariants.

@@ -107,6 +107,8 @@ class simulation {
   /// True when the time is up, max_packets is reached, or all replicas are dead. A run that checks
   /// linearizability also ends with its first failure, or when its final requests are answered.
   bool finished() const;
+  /// Ends the run now. It then fails only those checks that no continuation could have passed.
+  void cut_short() { finished_ = log_.stats.is_partial = true; }
   /// The scheduled end of the run.
   instant end_time() const;
   /// Finalizes the statistics. Call once, at the end of the run.

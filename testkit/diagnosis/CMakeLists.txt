@@ -2,6 +2,9 @@
 troupe_library(troupe_diagnosis
   SOURCES
     analysis.cpp
+    causes/stall.cpp
+    causes/symptoms.cpp
+    causes/wrong_reply.cpp
     error_output.cpp
     finding.cpp
     grades.cpp
@@ -32,6 +35,7 @@ troupe_library(troupe_diagnosis
     rules/kept_conflict.cpp
     rules/leader_ignored.cpp
     rules/leader_without_majority.cpp
+    rules/misplaced_entry.cpp
     rules/needless_messages.cpp
     rules/needless_refusal.cpp
     rules/no_campaign.cpp

@@ -1,5 +1,6 @@
 #include "testkit/diagnosis/analysis.hpp"
 
+#include "testkit/diagnosis/causes/causes.hpp"
 #include "testkit/diagnosis/grades.hpp"
 #include "testkit/diagnosis/rules/shared.hpp"
 #include "testkit/diagnosis/statistics.hpp"
@@ -58,7 +59,45 @@ class failure_link {
     return found != instances.end() ? &*found : cause_of_stall(instances);
   }
 
+  /// Whether the instance fits the failure, without being proven to have led to it.
+  bool fits(const instance& item) const {
+    if (item.found.broken == rule::crash) // of a thread
+      return !stalled_.empty() && item.found.evidence.back().at < stalled_[stalled_.size() / 2]->first_sent();
+    return missed_ && item.found.evidence.back().serial < answer_->serial && item.has_lost &&
+           item.has_lost(*missed_);
+  }
+
+  std::optional<likely_cause> find_likely_cause() const {
+    using enum course::failure_kind;
+    if (missed_)
+      return causes::explain_wrong_value(run_, *get_, *missed_);
+    if (!stalled_.empty())
+      return causes::explain_stall(run_, stalled_);
+    if (failure_ && failure_->kind == protocol_error)
+      return causes::explain_second_reply(run_);
+    if (!failure_ || failure_->kind != failed_check)
+      return std::nullopt;
+    const auto rates = course::find_missed_rates(run_.scenario, run_.stats);
+    return rates.generated_gets ? causes::explain_stall(run_, first_puts())
+           : rates.messages     ? causes::explain_few_messages(run_)
+                                : std::nullopt;
+  }
+
  private:
+  /// The puts that the clients sent before their first `ok`, and so before they could send a get.
+  causes::operation_list first_puts() const {
+    std::map<replica_id, instant> first_ok;
+    causes::operation_list found;
+    for (const auto& request : run_.observed.operations) {
+      auto& time = first_ok.try_emplace(request.attempts.front().request.from, never).first->second;
+      const auto answered = request.ok() ? request.ok()->sent : never;
+      if (request.first_sent() < time && answered > request.first_sent() + prompt_reply)
+        found.push_back(&request);
+      time = std::min(time, answered);
+    }
+    return found;
+  }
+
   bool connects(const instance& candidate) const {
     const auto& found = candidate.found;
     const auto& last = found.evidence.back();
@@ -101,13 +140,14 @@ class failure_link {
   }
 
   void find_missed_put(const operation& get) {
+    get_ = &get;
     answer_ = get.ok();
     const auto missed = rules::last_acknowledged(run_.observed, get.key, answer_->sent);
     const auto* leader = run_.leadership_of(answer_->from, answer_->sent);
-    if (!missed || !leader || run_.observed.puts[*missed]->value == get.value)
+    if (!missed || run_.observed.puts[*missed]->value == get.value)
       return;
     missed_ = missed;
-    is_lost_ = was_elected_without(*missed, *leader);
+    is_lost_ = leader && was_elected_without(*missed, *leader);
   }
 
   /// Whether the reader was elected without the put, or has taken entries from a later leader that lacked it.
@@ -128,7 +168,8 @@ class failure_link {
   const checked_run& run_;
   const std::optional<course::failure>& failure_;
   std::vector<const operation*> stalled_; ///< the unanswered requests that have made the run fail
-  const message* answer_ = nullptr;       ///< with the wrong value
+  const operation* get_ = nullptr;        ///< that has returned the wrong value
+  const message* answer_ = nullptr;       ///< to that get
   std::optional<put_index> missed_;       ///< by that answer
   bool is_lost_ = false;                  ///< whether a later leader was elected without that put
 };
@@ -169,9 +210,19 @@ void doubt_positions(const checked_run& run, analysis& result) {
       }))
     return;
   result.contradiction = run.logs.valid_until;
-  for (const auto& item : rules::all())
-    if (std::ranges::count(item.inputs, input::positions) > 0)
-      result.exercised.erase(item.description.id);
+  std::erase_if(result.exercised, needs_positions);
+}
+
+/// @param fitting  the rules with an instance that fits the failure
+void complete(likely_cause& cause, const std::vector<rule>& fitting, const analysis& result) {
+  auto& symptom = cause.symptom;
+  std::ranges::stable_sort(symptom.evidence, {}, &evidence_item::at);
+  symptom.remedy = symptom.remedy.empty() ? describe(symptom.broken).remedy : symptom.remedy;
+  std::ranges::stable_partition(cause.suspects,
+                                [&](rule suspect) { return result.find(suspect) != nullptr; });
+  // A rule that can lose the put explains nothing if the reader had it.
+  if (!fitting.empty() && (fitting.front() == rule::crash || symptom.broken == rule::missing_put))
+    cause.suspects.insert(cause.suspects.begin(), fitting.front());
 }
 
 } // namespace
@@ -191,6 +242,7 @@ analysis analyze(const transcript& run, const protocol& known, const course::sce
   const failure_link failure(interpreted);
   analysis result;
   result.known = known;
+  std::vector<rule> fitting;
   for (const auto& [description, inputs, check] : rules::all()) {
     if (const auto missing =
             std::ranges::find_if(inputs, [&](input each) { return !why_unknown(interpreted, each).empty(); });
@@ -207,10 +259,15 @@ analysis analyze(const transcript& run, const protocol& known, const course::sce
     const auto* cause = failure.cause_among(instances);
     if (cause && !result.cause)
       result.cause = description.id;
+    if (std::ranges::any_of(instances, [&](const instance& item) { return failure.fits(item); }))
+      fitting.push_back(description.id);
     add_findings(instances, cause, result.findings);
   }
+  result.likely = result.cause ? std::nullopt : failure.find_likely_cause();
+  if (result.likely)
+    complete(*result.likely, fitting, result);
   doubt_positions(interpreted, result);
-  explain_grades(interpreted, scenario, stats, result);
+  explain_grades(interpreted, result);
   return result;
 }
 

@@ -9,8 +9,14 @@ namespace troupe::diagnosis {
 
 /// A bad tier or a missed rate.
 struct grade_explanation {
+  std::string text() const {
+    return figure + ' ' + reason + (remedy.empty() ? "" : " ") + std::string(remedy);
+  }
+
   std::string metric; ///< `messages`, `failures`, `duplicates`, `latency` or `rate`
-  std::string text;   ///< the figure, its limit and its main cause, in whole sentences
+  std::string figure; ///< with its limit. Like the next two, it has whole sentences
+  std::string reason;
+  std::string_view remedy{}; ///< empty for a rate
 };
 
 struct analysis {
@@ -23,6 +29,7 @@ struct analysis {
   /// The rule that has led to the run's first failure, if the evidence connects them. Its finding is that
   /// case.
   std::optional<rule> cause;
+  std::optional<likely_cause> likely;    ///< of the first failure, if that has no `cause`, and something fits
   std::set<rule> exercised;              ///< see rule_description::situation
   std::map<rule, std::string> unchecked; ///< the reason for each rule whose inputs are unknown
   std::optional<instant>

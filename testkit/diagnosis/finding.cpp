@@ -1,6 +1,6 @@
 #include "testkit/diagnosis/finding.hpp"
 
-#include "testkit/diagnosis/rules/rules.hpp"
+#include "testkit/diagnosis/causes/causes.hpp"
 
 namespace troupe::diagnosis {
 
@@ -15,7 +15,23 @@ std::span<const rule_description> all_rules() {
 }
 
 const rule_description& describe(rule which) {
-  return *std::ranges::find(all_rules(), which, &rule_description::id);
+  const auto found = std::ranges::find(all_rules(), which, &rule_description::id);
+  return found != all_rules().end() ? *found
+                                    : *std::ranges::find(causes::symptoms(), which, &rule_description::id);
+}
+
+bool needs_positions(rule which) {
+  return std::ranges::any_of(rules::all(), [&](const rules::definition& item) {
+    return item.description.id == which && std::ranges::count(item.inputs, rules::input::positions) > 0;
+  });
+}
+
+std::vector<rule> likely_cause::blame(const std::function<bool(rule)>& is_broken) const {
+  std::vector<rule> blamed;
+  for (const auto suspect : suspects)
+    if (is_broken(suspect) && (act_together || blamed.empty()))
+      blamed.push_back(suspect);
+  return blamed;
 }
 
 std::optional<rule> rule_named(std::string_view name) {

@@ -3,6 +3,7 @@
 
 #include "testkit/diagnosis/transcript.hpp"
 
+#include <functional>
 #include <span>
 
 namespace troupe::diagnosis {
@@ -14,6 +15,7 @@ enum class rule {
   leader_without_majority,
   double_vote,
   stale_term_accepted,
+  misplaced_entry,
   accepted_mismatch,
   kept_conflict,
   dropped_entry,
@@ -41,13 +43,30 @@ enum class rule {
   fails_while_leaderless,
   stale_redirects,
   needless_messages,
+  // The symptoms, in causes/:
+  answers_nothing,
+  elections_without_votes,
+  no_leader,
+  short_terms,
+  dropped_requests,
+  endless_retries,
+  stuck_replication,
+  slow_start,
+  few_messages,
+  unanswered_put,
+  second_reply,
+  reordered_puts,
+  missing_put,
+  unapplied_put,
+  unwritten_value,
 };
 
 enum class rule_kind {
   crash,
   safety,   ///< the messages prove that the replica does what Raft forbids
   progress, ///< advice: Raft allows it, but it can stall the cluster
-  grade     ///< advice: it costs a grade in the course's scenarios
+  grade,    ///< advice: it costs a grade in the course's scenarios
+  symptom   ///< no rule, but what led up to a failure. It is reported only as that failure's likely cause
 };
 
 struct rule_description {
@@ -65,9 +84,12 @@ struct rule_description {
   std::string_view code_words{};
 };
 
+/// The rules that every run is checked against, which excludes the symptoms.
 std::span<const rule_description> all_rules();
 const rule_description& describe(rule which);
 std::optional<rule> rule_named(std::string_view name);
+/// Whether its check needs the log positions in the messages.
+bool needs_positions(rule which);
 /// Whether breaking it is an error. The other rules are advice.
 inline bool is_violation(rule which) { return describe(which).kind <= rule_kind::safety; }
 
@@ -103,6 +125,17 @@ struct finding {
   std::string signature{};           ///< is the same for the crashes that have one cause
   std::string place{};               ///< `file:line`; empty if the output does not say
   std::vector<std::string> output{}; ///< what the replica has printed about it
+};
+
+/// What fits a failure whose cause is not proven.
+struct likely_cause {
+  /// The suspects to blame, of those that `is_broken` accepts. If there is none, the symptom stands for the
+  /// cause.
+  std::vector<rule> blame(const std::function<bool(rule)>& is_broken) const;
+
+  finding symptom;
+  std::vector<rule> suspects{}; ///< the rules whose bugs have this symptom, the best fit first
+  bool act_together = false;    ///< whether all broken suspects are blamed, and not only the first
 };
 
 /// A length of time with a fitting unit, such as `75 ms`.

@@ -5,8 +5,16 @@
 
 namespace troupe::diagnosis {
 
-std::string to_string(const log_entry& entry) {
-  return entry.index == 0 ? "no entry" : fmt::format("entry {} of term {}", entry.index, entry.term);
+std::int64_t log_tree::own_index(std::int64_t index) const {
+  for (const auto& append : run_.known.patterns.at(role::append))
+    if (const auto previous = append.positions.find(position::prev_index); previous != append.positions.end())
+      return index - previous->second.offset;
+  return index;
+}
+
+std::string log_tree::name_of(const log_entry& entry) const {
+  return entry.index == 0 ? "no entry"
+                          : fmt::format("entry {} of term {}", own_index(entry.index), entry.term);
 }
 
 log_tree::log_tree(const raft_run& run) : run_(run) {

@@ -20,9 +20,6 @@ struct log_entry {
   std::int64_t index = 0; ///< from 1
 };
 
-/// `entry 7 of term 2`.
-std::string to_string(const log_entry& entry);
-
 /// The part of its leader's log that an append has: the entries after `prev`, up to and including `end`.
 struct append_span {
   auto operator<=>(const append_span&) const = default;
@@ -53,6 +50,11 @@ class log_tree {
 
   /// The run must outlive the tree.
   explicit log_tree(const raft_run& run);
+
+  /// The index as the replica counts it in the previous index of its appends. All reports use that.
+  std::int64_t own_index(std::int64_t index) const;
+  /// `entry 7 of term 2`, with the replica's own index.
+  std::string name_of(const log_entry& entry) const;
 
   /// The entry at this index in the log of this term's leader. Precondition: the term has a branch.
   log_entry entry_at(std::int64_t term, std::int64_t index) const;

@@ -23,6 +23,9 @@ constexpr double share_of_runs = 0.9;
 /// Further failures without a cause get no timeline, and no story.
 constexpr std::size_t max_stories = 3;
 
+/// A scenario that is bound to fail ends after so many further retries. They still show the loop.
+constexpr std::uint64_t max_futile_retries = 2'000;
+
 struct played_run {
   process_outcome outcome;
   diagnosis::script_log script;
@@ -138,7 +141,8 @@ class diagnoser {
       settings.make_adversary = [=, this, &item, known = settings_.protocol] {
         return item.make_provoker(known, options_.transport, seed, *log);
       };
-    auto outcome = must_stop() ? std::nullopt : execute(plan, settings);
+    auto outcome =
+        must_stop() ? std::nullopt : execute(plan, item.is_course() ? with_early_end(settings) : settings);
     if (!outcome) {
       has_skipped_ = true;
       return std::nullopt;
@@ -146,6 +150,21 @@ class diagnoser {
     for (auto& step : log->steps)
       step.first = {step.first - outcome->recording.start()};
     return played_run{std::move(*outcome), *log, std::move(settings)};
+  }
+
+  /// Cuts a scenario short at the time limit, or in a futile loop of retries. Other runs are abandoned at the
+  /// limit, because a part of one could make the protocol be misread.
+  process_settings with_early_end(process_settings settings) {
+    settings.is_cancelled = {};
+    settings.is_cut_short = [this, useful = std::uint64_t{0}](const course::scenario& scenario,
+                                                              const course::run_stats& stats) mutable {
+      if (is_out_of_time())
+        return has_skipped_ = true;
+      if (!course::is_bound_to_fail(scenario, stats))
+        useful = stats.retries;
+      return stats.retries > useful + max_futile_retries;
+    };
+    return settings;
   }
 
   std::optional<process_outcome> execute(run_plan plan, const process_settings& settings) {
@@ -197,7 +216,8 @@ class diagnoser {
     known = diagnosis::recognize(read({purpose::survey}).empty() ? read({purpose::first_look})
                                                                  : read({purpose::survey}),
                                  options_.protocol);
-    if (options_.only.empty() && !kept_.empty() && !kept_.begin()->second.outcome.result.verdict.passed())
+    if (options_.only.empty() && !has_skipped_ && !kept_.empty() &&
+        !kept_.begin()->second.outcome.result.verdict.passed())
       check_milestones(read({purpose::first_look, purpose::survey}));
     if (known.is_recognized() && report_.end == diagnosis_report::ending::complete)
       play_early(experiments_for({purpose::calibration}));
@@ -283,7 +303,10 @@ class diagnoser {
     std::vector<instant> moments;
     if (const auto& failure = outcome.result.stats.first_failure)
       moments.push_back(failure->at);
-    for (const auto& found : outcome.result.analysis.findings)
+    auto findings = outcome.result.analysis.findings;
+    if (const auto& likely = outcome.result.analysis.likely)
+      findings.push_back(likely->symptom);
+    for (const auto& found : findings)
       for (const auto& item : found.evidence) {
         serials.insert(item.serial);
         moments.push_back(outcome.recording.start() + item.at.since_start);

@@ -137,7 +137,8 @@ html render_overview(const diagnosis_report& report) {
         render(R"(<tr><td><a href="#finding-{0}">{0}. {1}</a><td class="{2}">{3}<td>{4}<td>{5})"
                "\n",
                number, item.rule().name, item.rank() <= diagnosis_report::group::violation ? "bad" : "warn",
-               !item.fails.empty()            ? "fails " + app::pluralize(item.fails.size(), "scenario")
+               !item.fails.empty() ? (item.fails == item.likely_fails ? "likely fails " : "fails ") +
+                                         app::pluralize(item.fails.size(), "scenario")
                : is_violation(item.rule().id) ? "violation"
                                               : "advice",
                render_place(item, number), item.example.finding.remedy);
@@ -155,19 +156,32 @@ html render_scenario(const diagnosis_report& report, const diagnosis_report::run
                            std::to_string(result.stats.duplicates),
                            result.latency.median ? fmt::format("{:.2f} ms", *result.latency.median * 1000)
                                                  : "-"};
-  auto row = render("<tr><td>{}", name);
+  auto row = render("<tr><td>{} <small>{}</small>", name, result.stats.is_partial ? "partial" : "");
   for (std::size_t metric = 0; metric < figures.size(); ++metric)
     row += result.verdict.tiers && result.verdict.passed()
                ? render(R"(<td class="{}">{} <small>tier {}</small>)",
                         result.verdict.tiers->at(metric) > 1 ? "warn" : "", figures.at(metric),
                         result.verdict.tiers->at(metric))
                : render("<td>{}", figures.at(metric));
-  row += render(result.verdict.passed() ? R"(<td class="good">passed)"
-                                        : R"(<td><span class="bad">failed:</span>)");
+  row += render(result.is_undecided()     ? "<td>cut short"
+                : result.verdict.passed() ? R"(<td class="good">passed)"
+                                          : R"(<td><span class="bad">failed:</span>)");
   for (std::size_t i = 0; i < report.findings.size(); ++i)
     if (std::ranges::count(report.findings[i].fails, name) > 0)
-      row += render(R"( <a href="#finding-{0}">{0}. {1}</a>)", i + 1, report.findings[i].rule().name);
+      row += render(R"( {2}<a href="#finding-{0}">{0}. {1}</a>)", i + 1, report.findings[i].rule().name,
+                    run.likely_cause() ? "likely " : "");
+  if (const auto* cause = run.likely_cause())
+    row += render("<br><small>{}</small>", cause->symptom.summary);
   return row += run.is_unexplained() ? render(R"( <a href="#run-{}">what happened</a>)", name) : html();
+}
+
+html render_lost_tiers(const diagnosis_report& report) {
+  html items;
+  for (const auto& [example, scenarios] : report.find_lost_tiers())
+    items += render("<li>Tiers for {} in {}{}: {} <b>{}</b>\n", example.metric,
+                    fmt::format("{}", fmt::join(scenarios, ", ")),
+                    scenarios.size() > 1 ? ". In the first" : "", example.reason, example.remedy);
+  return items.markup.empty() ? items : render("<ul id=\"lost-tiers\">{}</ul>\n", items);
 }
 
 html render_scenarios(const diagnosis_report& report) {
@@ -179,8 +193,8 @@ html render_scenarios(const diagnosis_report& report) {
              ? rows
              : render("<h2>The course's scenarios</h2>\n<table "
                       "id=\"scenarios\"><tr><th>scenario<th>messages<th>failures<th>duplicates<th>median "
-                      "latency<th>result\n{}</table>\n{}",
-                      rows,
+                      "latency<th>result\n{}</table>\n{}{}",
+                      rows, render_lost_tiers(report),
                       render_folded("Tiers 0 and 1 earn full credit. What makes up the others?",
                                     format_grades(report.course_results())));
 }

@@ -4,6 +4,7 @@
 #include "protocol/quote.hpp"
 
 #include <algorithm>
+#include <fmt/ranges.h>
 
 namespace troupe::sim {
 
@@ -18,6 +19,7 @@ void write_entry(json::json_writer& out, const diagnosis_report& report,
   out.member("runs", item.runs);
   out.member("reached_by_course", !item.course_runs.empty());
   out.member("fails", item.fails);
+  out.member("likely_fails", item.likely_fails);
   out.member("may_follow_from", item.may_follow_from);
   out.member("replay", report.replay_of(*item.shown_in));
   out.member("page", report.runs.at(item.shown_in).page.path);
@@ -32,6 +34,53 @@ void write_entry(json::json_writer& out, const diagnosis_report& report,
   });
 }
 
+/// By rule, and by the signature of a crash or the remedy of a symptom.
+using entry_map = std::map<std::pair<rule, std::string>, diagnosis_report::entry>;
+
+diagnosis_report::entry& add_finding(entry_map& entries, const diagnosis::finding& found,
+                                     const experiment& plan) {
+  const bool is_symptom = describe(found.broken).kind == rule_kind::symptom;
+  const auto [position, is_new] =
+      entries.try_emplace({found.broken, is_symptom ? std::string(found.remedy) : found.signature},
+                          diagnosis_report::entry{{found, {}}, &plan});
+  auto& item = position->second;
+  item.example.finding.count += is_new ? 0 : found.count;
+  item.runs.push_back(plan.name);
+  if (plan.is_course())
+    item.course_runs.push_back(plan.name);
+  return item;
+}
+
+/// Blames a rule that fits the run's symptom, whichever run has shown it broken, or else the symptom itself.
+void add_likely_cause(entry_map& entries, const diagnosis_report::run& played) {
+  const auto& cause = *played.likely_cause();
+  const auto key_of = [&](rule suspect) {
+    const auto* own = played.result.analysis.find(suspect);
+    return std::pair(suspect, own ? own->signature : "");
+  };
+  const auto link = [&](diagnosis_report::entry& item) {
+    item.fails.push_back(played.plan->name);
+    item.likely_fails.push_back(played.plan->name);
+  };
+  const auto blamed = cause.blame([&](rule suspect) { return entries.contains(key_of(suspect)); });
+  if (blamed.empty())
+    link(add_finding(entries, cause.symptom, *played.plan));
+  for (const auto suspect : blamed) {
+    auto& item = entries.at(key_of(suspect));
+    if (item.fit.empty())
+      item.fit = fmt::format("It fits {}: {}", played.plan->name, cause.symptom.summary);
+    link(item);
+  }
+}
+
+/// Whether the cause can be behind the effect. A bug in a log shows only now and then, but any other would
+/// have shown in many of the effect's runs.
+bool may_explain(const diagnosis_report::entry& cause, const diagnosis_report::entry& effect) {
+  const auto shared = std::ranges::count_if(
+      effect.runs, [&](const auto& name) { return std::ranges::count(cause.runs, name) > 0; });
+  return needs_positions(cause.rule().id) || 2 * shared >= std::ssize(effect.runs);
+}
+
 } // namespace
 
 bool diagnosis_report::run::counts_for(rule which) const {
@@ -39,13 +88,24 @@ bool diagnosis_report::run::counts_for(rule which) const {
 }
 
 bool diagnosis_report::run::fails_by(const diagnosis::finding& found) const {
-  return result.analysis.cause == found.broken ||
-         (found.broken == rule::crash && !result.stats.deaths.empty());
+  return result.analysis.cause && result.analysis.find(*result.analysis.cause) == &found;
+}
+
+const diagnosis::likely_cause* diagnosis_report::run::likely_cause() const {
+  return plan->is_course() && result.analysis.likely ? &*result.analysis.likely : nullptr;
 }
 
 bool diagnosis_report::run::is_unexplained() const {
-  return !result.verdict.passed() &&
-         std::ranges::none_of(result.analysis.findings, [&](const auto& found) { return fails_by(found); });
+  return !result.verdict.passed() && !result.analysis.cause && !likely_cause();
+}
+
+std::string diagnosis_report::entry::list_failures() const {
+  auto proven = fails;
+  std::erase_if(proven, [&](const auto& name) { return std::ranges::count(likely_fails, name) > 0; });
+  auto text = proven.empty() ? "" : fmt::format("fails {}", fmt::join(proven, ", "));
+  return likely_fails.empty() ? text
+                              : fmt::format("{}{}likely fails {}", text, text.empty() ? "" : "; ",
+                                            fmt::join(likely_fails, ", "));
 }
 
 diagnosis_report::group diagnosis_report::entry::rank() const {
@@ -60,25 +120,23 @@ diagnosis_report::group diagnosis_report::entry::rank() const {
 }
 
 void diagnosis_report::collect_findings() {
-  std::map<std::pair<rule, std::string>, entry> distinct;
+  entry_map distinct;
   for (const auto& [plan, played] : runs)
     for (const auto& found : played.result.analysis.findings) {
       if (!played.counts_for(found.broken))
         continue;
-      const auto [position, is_new] =
-          distinct.try_emplace({found.broken, found.signature}, entry{{found, {}}, plan});
-      auto& item = position->second;
-      item.example.finding.count += is_new ? 0 : found.count;
-      item.runs.push_back(plan->name);
-      if (plan->is_course())
-        item.course_runs.push_back(plan->name);
+      auto& item = add_finding(distinct, found, *plan);
       if (plan->is_course() && played.fails_by(found))
         item.fails.push_back(plan->name);
     }
+  for (const auto& [plan, played] : runs)
+    if (played.likely_cause())
+      add_likely_cause(distinct, played);
   findings.clear();
   for (auto& [key, item] : distinct)
     for (const auto cause : item.rule().may_follow_from)
-      if (const auto earlier = distinct.find({cause, ""}); earlier != distinct.end()) {
+      if (const auto earlier = distinct.find({cause, ""});
+          earlier != distinct.end() && may_explain(earlier->second, item)) {
         item.may_follow_from.push_back(describe(cause).name);
         if (!item.fails.empty())
           earlier->second.may_lead_to = item.rule().name;
@@ -91,6 +149,9 @@ void diagnosis_report::collect_findings() {
 }
 
 diagnosis_report::coverage diagnosis_report::find_coverage() const {
+  const auto is_found = [&](rule which) {
+    return std::ranges::any_of(findings, [&](const entry& item) { return item.rule().id == which; });
+  };
   coverage result;
   for (const auto& [plan, played] : runs)
     if (!played.script.missed.empty() && plan->kind != experiment::purpose::calibration)
@@ -99,7 +160,7 @@ diagnosis_report::coverage diagnosis_report::find_coverage() const {
       result.not_reached.erase(plan->script->name);
   for (const auto& description : diagnosis::all_rules()) {
     const auto id = description.id;
-    if (std::ranges::any_of(findings, [&](const entry& item) { return item.rule().id == id; }))
+    if (is_found(id))
       continue;
     std::map<std::string, std::size_t> reasons{{"no run for it was completed", 0}};
     bool is_checked = false;
@@ -115,14 +176,30 @@ diagnosis_report::coverage diagnosis_report::find_coverage() const {
         ++reasons[analysis.unchecked.at(id)];
     }
     if (is_exercised)
-      result.held.push_back(description.name);
+      result.not_seen_broken.push_back(description.name);
     else if (is_checked)
       result.not_exercised[description.name] = description.situation;
+    else if (needs_positions(id) && is_found(rule::misplaced_entry))
+      result.not_checked[description.name] = "misplaced-entry hides the positions in the log";
     else
       result.not_checked[description.name] =
           std::ranges::max_element(reasons, {}, [](const auto& item) { return item.second; })->first;
   }
   return result;
+}
+
+std::vector<diagnosis_report::lost_tier> diagnosis_report::find_lost_tiers() const {
+  std::vector<lost_tier> found;
+  for (const auto& [plan, played] : runs)
+    if (plan->is_course() && played.result.verdict.passed())
+      for (const auto& grade : played.result.analysis.grades) {
+        const auto same =
+            std::ranges::find(found, grade.remedy, [](const lost_tier& item) { return item.example.remedy; });
+        (same == found.end() ? found.emplace_back(lost_tier{grade}) : *same).scenarios.push_back(plan->name);
+      }
+  std::ranges::stable_sort(found, std::greater(),
+                           [](const lost_tier& item) { return item.scenarios.size(); });
+  return found;
 }
 
 bool diagnosis_report::has_violation_or_failure() const {
@@ -159,7 +236,7 @@ std::string format_json(const diagnosis_report& report) {
       out.member("reached", step.is_reached);
     });
     out.member("findings", report.findings, [&](const auto& item) { write_entry(out, report, item); });
-    out.member("checked", rules.held);
+    out.member("checked", rules.not_seen_broken);
     out.member("not_exercised", rules.not_exercised);
     out.member("not_checked", rules.not_checked);
     out.member("not_reached", rules.not_reached);

@@ -11,9 +11,11 @@ struct diagnosis_report {
   struct run {
     /// Whether it can give evidence for the rule. Grades are only those of the course's scenarios.
     bool counts_for(diagnosis::rule which) const;
-    /// Whether this finding of it has made it fail. An exit always does.
+    /// Whether this finding of it is proven to have caused its first failure.
     bool fails_by(const diagnosis::finding& found) const;
-    /// Whether it has failed, and no finding is the cause.
+    /// The likely cause of a scenario's failure, or null. The other runs cost no marks, and get none.
+    const diagnosis::likely_cause* likely_cause() const;
+    /// Whether it has failed without a proven or a likely cause.
     bool is_unexplained() const;
 
     const experiment* plan;
@@ -29,12 +31,16 @@ struct diagnosis_report {
   struct entry {
     const diagnosis::rule_description& rule() const { return describe(example.finding.broken); }
     group rank() const;
+    /// `fails crash-4; likely fails advanced-1, advanced-3`, or empty.
+    std::string list_failures() const;
 
     illustrated_finding example;
     const experiment* shown_in;
-    std::vector<std::string> runs{};                 ///< that have it
-    std::vector<std::string> course_runs{};          ///< those of the course
-    std::vector<std::string> fails{};                ///< the course's scenarios that it has made fail
+    std::vector<std::string> runs{};         ///< that have it
+    std::vector<std::string> course_runs{};  ///< those of the course
+    std::vector<std::string> fails{};        ///< the course's scenarios that it has made fail, or likely has
+    std::vector<std::string> likely_fails{}; ///< those of them for which that is not proven
+    std::string fit{}; ///< what fits in the first of those, unless the example tells that
     std::vector<std::string_view> may_follow_from{}; ///< the other findings that can explain it
     std::string_view may_lead_to{}; ///< a finding that fails a scenario, and that this one can explain
     std::string view{};             ///< the fragment of a URL that shows its evidence on the run's page
@@ -42,10 +48,16 @@ struct diagnosis_report {
 
   /// What is known about the rules that no run was seen to break.
   struct coverage {
-    std::vector<std::string_view> held;
+    std::vector<std::string_view> not_seen_broken;
     std::map<std::string_view, std::string> not_checked;   ///< with the reason
     std::map<std::string_view, std::string> not_exercised; ///< with the situation that never arose
     std::map<std::string_view, std::string> not_reached;   ///< by script, what it has waited for in vain
+  };
+
+  /// The scenarios that have passed, but have lost a tier for the same reason.
+  struct lost_tier {
+    diagnosis::grade_explanation example; ///< from the first of them
+    std::vector<std::string> scenarios{};
   };
 
   enum class ending { complete, unfinished_replica, time_limit, interrupted };
@@ -53,6 +65,8 @@ struct diagnosis_report {
   /// Fills `findings` from `runs`.
   void collect_findings();
   coverage find_coverage() const;
+  /// The most frequent reasons come first.
+  std::vector<lost_tier> find_lost_tiers() const;
   bool has_violation_or_failure() const;
   std::vector<run_result> course_results() const;
   std::string replay_of(const experiment& item) const { return command + " --only " + item.name; }
@@ -66,7 +80,7 @@ struct diagnosis_report {
   std::string protocol_file;                    ///< a path, if the protocol could be saved
   std::string page;                             ///< likewise for index.html
   std::vector<diagnosis::milestone> milestones; ///< only of an unfinished replica
-  std::map<const experiment*, run> runs;        ///< those that were completed
+  std::map<const experiment*, run> runs;        ///< those that have a result
   std::vector<entry> findings;                  ///< by group, and causes before their effects
   ending end = ending::complete;
 };

@@ -54,36 +54,48 @@ std::string summarize(const diagnosis_report::entry& item, std::size_t number) {
   const auto place = place_of(item.example);
   auto title = fmt::format("{}{}{}, in run {}", item.rule().name, place.empty() ? "" : " at ", place,
                            item.shown_in->name);
-  title += item.fails.empty() ? "" : fmt::format("; fails {}", fmt::join(item.fails, ", "));
+  title += item.fails.empty() ? "" : "; " + item.list_failures();
   title += item.may_lead_to.empty() ? "" : fmt::format("; may lead to {}", item.may_lead_to);
   title +=
       item.may_follow_from.empty() ? "" : fmt::format("; may follow from {}", item.may_follow_from.front());
   const auto end = item.rank() == group::crash ? std::string::npos : found.summary.find(". ");
   return labelled(label, title) +
          paragraph(found.summary.substr(0, end == std::string::npos ? end : end + 1), 4) +
-         paragraph(item.example.finding.remedy, 4);
+         paragraph(item.fit, 4) + paragraph(found.remedy, 4);
 }
 
-/// The failed runs without a cause. Those that are not the course's are only named until the violations are
-/// fixed.
+/// The failed runs without a cause. Those that are not the course's are only named until the violations and
+/// the scenarios are fixed.
 std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
-  constexpr std::size_t max_runs = 3;
-  const bool has_violation =
-      std::ranges::any_of(report.findings, [](const auto& item) { return is_violation(item.rule().id); });
+  constexpr std::size_t max_other_runs = 3;
+  const bool has_violation = std::ranges::any_of(
+      report.findings, [](const auto& item) { return is_violation(item.rule().id) || !item.fails.empty(); });
   std::string text;
   std::vector<std::string> others;
-  for (std::size_t count = 0; const bool is_course : {true, false})
-    for (const auto& [plan, run] : report.runs) {
-      if (plan->is_course() != is_course || !run.is_unexplained())
-        continue;
-      if ((is_course || !has_violation) && ++count <= max_runs)
-        text += labelled("-", describe_failure(run));
-      else
-        others.push_back(plan->name);
-    }
+  std::map<course::failure_kind, std::vector<const diagnosis_report::run*>> scenarios;
+  for (const auto& [plan, run] : report.runs)
+    if (plan->is_course() && run.is_unexplained())
+      scenarios[run.result.stats.first_failure->kind].push_back(&run);
+  for (const auto& [kind, alike] : scenarios) {
+    std::vector<std::string_view> names;
+    for (const auto* run : std::span(alike).subspan(1))
+      names.push_back(run->plan->name);
+    text += labelled(
+        "-",
+        describe_failure(*alike.front()) +
+            (names.empty() ? "" : fmt::format(" (also {}: {})", to_string(kind), fmt::join(names, ", "))));
+  }
+  for (std::size_t count = scenarios.size(); const auto& [plan, run] : report.runs) {
+    if (plan->is_course() || !run.is_unexplained() || !report.milestones.empty())
+      continue;
+    if (!has_violation && ++count <= max_other_runs)
+      text += labelled("-", describe_failure(run));
+    else
+      others.push_back(plan->name);
+  }
   if (!others.empty())
     text += labelled("-", fmt::format("{}{}.", text.empty() ? "" : "Also: ", fmt::join(others, ", ")));
-  return text.empty() || !report.milestones.empty()
+  return text.empty()
              ? ""
              : heading("Failures that no rule explains (the page tells what happened; try an ordinary run "
                        "with --shrink)",
@@ -91,9 +103,18 @@ std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
                    text;
 }
 
-std::string summarize_findings(const diagnosis_report& report, bool colour) {
-  // Beyond these, a finding that fails no scenario gets only its name and its place.
-  constexpr std::size_t max_findings = 10;
+/// Whether the summary of the lost tiers already gives this advice.
+bool is_told_by_tiers(const diagnosis_report& report, const diagnosis_report::entry& item) {
+  return item.rank() == group::grade && std::ranges::any_of(report.find_lost_tiers(), [&](const auto& lost) {
+           return lost.example.remedy == item.example.finding.remedy;
+         });
+}
+
+/// @param max_findings  beyond these, a finding gets only its name, its place and its failed scenarios
+std::string summarize_findings(const diagnosis_report& report, std::size_t max_findings, bool colour) {
+  auto spare = static_cast<std::ptrdiff_t>(max_findings) -
+               std::ranges::count_if(report.findings, [](const auto& item) { return !item.fails.empty(); });
+  std::size_t causes = 0;
   std::string text;
   std::size_t number = 0;
   for (const auto which :
@@ -104,10 +125,12 @@ std::string summarize_findings(const diagnosis_report& report, bool colour) {
       if (item.rank() != which)
         continue;
       const auto place = place_of(item.example);
-      if (++number <= max_findings || which <= group::cause_of_failure)
+      ++number;
+      if (item.fails.empty() ? !is_told_by_tiers(report, item) && spare-- > 0 : ++causes <= max_findings)
         lines += summarize(item, number);
       else
-        rest.push_back(fmt::format("{}{}", item.rule().name, place.empty() ? "" : " (" + place + ')'));
+        rest.push_back(fmt::format("{}{}{}", item.rule().name, place.empty() ? "" : " (" + place + ')',
+                                   item.fails.empty() ? "" : " [" + item.list_failures() + ']'));
     }
     lines += rest.empty() ? "" : labelled("-", fmt::format("On the page: {}.", fmt::join(rest, ", ")));
     text += lines.empty() ? "" : heading(to_string(which), colour) + lines;
@@ -123,6 +146,7 @@ std::string summarize_grades(const diagnosis_report& report, bool colour) {
   std::string text;
   for (std::size_t count = 0; const auto& run : results) {
     const auto grade = !run.verdict.passed() ? "FAILED"
+                       : run.is_undecided()  ? "cut"
                        : run.verdict.tiers   ? fmt::format("{}", fmt::join(*run.verdict.tiers, " "))
                                              : "passed";
     ++count;
@@ -135,6 +159,35 @@ std::string summarize_grades(const diagnosis_report& report, bool colour) {
              : heading("Tiers for messages, failures, duplicates and latency (0 and 1 earn full credit)",
                        colour) +
                    text;
+}
+
+/// The main reason for each metric's lost tiers, and up to `max_further` other reasons.
+std::string summarize_lost_tiers(const diagnosis_report& report, std::size_t max_further) {
+  std::string text;
+  std::set<std::string> metrics;
+  std::vector<std::string> rest;
+  for (std::size_t further = 0; const auto& [example, scenarios] : report.find_lost_tiers()) {
+    auto title = fmt::format("{} in {}", example.metric, fmt::join(scenarios, ", "));
+    if (metrics.insert(example.metric).second || ++further <= max_further)
+      text += labelled("-", fmt::format("{}{}: {}", title, scenarios.size() > 1 ? ". In the first" : "",
+                                        example.reason)) +
+              paragraph(example.remedy, 4);
+    else
+      rest.push_back(std::move(title));
+  }
+  return rest.empty() ? text : text + labelled("-", fmt::format("On the page: {}.", fmt::join(rest, "; ")));
+}
+
+/// The findings and the grades, in as much detail as fits.
+std::string summarize_within(const diagnosis_report& report, std::ptrdiff_t max_lines, bool colour) {
+  constexpr std::size_t max_findings = 10, findings_before_tiers = 3;
+  for (auto findings = max_findings, tiers = report.find_lost_tiers().size();;) {
+    auto text = summarize_findings(report, findings, colour) + summarize_grades(report, colour) +
+                summarize_lost_tiers(report, tiers);
+    if (std::ranges::count(text, '\n') <= max_lines || findings == 0)
+      return text;
+    --(tiers > 0 && tiers + findings_before_tiers >= findings ? tiers : findings);
+  }
 }
 
 // ---- the evidence
@@ -153,7 +206,9 @@ std::string format_evidence(const diagnosis_report& report, bool colour) {
       text += fmt::format("\n{}{}{}{}  replay: {}\n", paragraph(describe_failure(run), 0),
                           run.page.story.empty() ? "" : list_steps(run), run.page.story, run.page.files,
                           report.replay_of(*plan));
-  if (const auto results = report.course_results(); !results.empty())
+  auto results = report.course_results();
+  std::erase_if(results, std::mem_fn(&run_result::is_undecided));
+  if (!results.empty())
     text += '\n' + format_table(sim::summarize(results), colour) + format_grades(results);
   return text + '\n';
 }
@@ -195,9 +250,13 @@ std::vector<std::string> describe_milestones(const diagnosis_report& report) {
     (step.is_reached ? reached : missing).push_back(step.name);
   if (missing.empty())
     return {};
+  const bool is_deaf = std::ranges::any_of(
+      report.findings, [](const auto& item) { return item.rule().id == diagnosis::rule::answers_nothing; });
   return {fmt::format("What works: {}.", fmt::join(reached, ", ")),
           fmt::format("What is missing, or was not recognized: {}.", fmt::join(missing, ", ")),
-          fmt::format("Next: {}",
+          fmt::format("Next: {}{}",
+                      is_deaf && reached.size() > 1 ? "Read your messages; see answers-nothing below. Then: "
+                                                    : "",
                       std::ranges::find(report.milestones, false, &diagnosis::milestone::is_reached)->task)};
 }
 
@@ -208,13 +267,13 @@ std::string describe_reach(const diagnosis_report& report, const diagnosis_repor
                   app::pluralize(item.example.finding.count, "time"), app::pluralize(item.runs.size(), "run"),
                   item.shown_in->name, script ? ", in which " : "", script ? script->situation : "");
   if (!item.fails.empty())
-    text += fmt::format(" It made {} fail.", fmt::join(item.fails, ", "));
+    text += fmt::format(" It {}.{}{}", item.list_failures(), item.fit.empty() ? "" : " ", item.fit);
   else if (!item.course_runs.empty())
     text += fmt::format(" The course's own faults reached it in {}.", fmt::join(item.course_runs, ", "));
   else if (!report.course_results().empty())
     text += " The course's own faults did not reach it this time.";
   if (!item.may_follow_from.empty())
-    text += fmt::format(" It may only follow from {}, so fix that first.",
+    text += fmt::format(" It can be a bug of its own, or follow from {}.",
                         fmt::join(item.may_follow_from, " or "));
   return text;
 }
@@ -226,7 +285,7 @@ std::string describe_failure(const diagnosis_report::run& run) {
   return fmt::format("{}{}{}: {}", run.plan->name, run.plan->script ? ", in which " : "",
                      run.plan->script ? run.plan->script->situation : "",
                      failure.kind == course::failure_kind::failed_check && rate != grades.end()
-                         ? rate->text
+                         ? rate->text()
                          : to_string(failure));
 }
 
@@ -253,11 +312,20 @@ std::string list_protocol(const diagnosis_report& report) {
 }
 
 std::vector<std::string> describe_coverage(const diagnosis_report& report, bool is_verbose) {
+  constexpr std::size_t max_names = 2;
   const auto rules = report.find_coverage();
   std::vector<std::string> texts;
-  if (report.end == ending::unfinished_replica && !is_verbose)
-    return {fmt::format("Not checked: {} rules. The harder runs are played once a put succeeds.",
-                        rules.not_checked.size() + rules.not_exercised.size())};
+  std::vector<std::string_view> partial;
+  for (const auto& [plan, run] : report.runs)
+    if (run.result.stats.is_partial)
+      partial.push_back(plan->name);
+  if (!partial.empty())
+    texts.push_back(fmt::format("Cut short, so their counts are partial: {}.", fmt::join(partial, ", ")));
+  if (report.end == ending::unfinished_replica && !is_verbose) {
+    texts.push_back(fmt::format("Not checked: {} rules. The harder runs are played once a put succeeds.",
+                                rules.not_checked.size() + rules.not_exercised.size()));
+    return texts;
+  }
   if (!report.protocol.is_recognized())
     texts.push_back(
         fmt::format("The protocol was not recognized, because {}. So nothing was provoked; see --protocol.",
@@ -273,12 +341,16 @@ std::vector<std::string> describe_coverage(const diagnosis_report& report, bool 
   for (const auto& [plan, run] : report.runs)
     if (run.result.analysis.contradiction)
       names["Runs whose log positions contradict each other, for no known reason"].push_back(plan->name);
-  if (is_verbose && !rules.held.empty())
-    names["Checked, and not seen"] = rules.held;
-  for (const auto& [statement, list] : names)
-    texts.push_back(fmt::format("{}: {}.", statement, fmt::join(list, ", ")));
-  texts.push_back(fmt::format("{} held in these runs. Never checked here: restarts, and duplicated messages.",
-                              app::pluralize(rules.held.size(), "rule")));
+  if (is_verbose && !rules.not_seen_broken.empty())
+    names["Checked, and not seen"] = rules.not_seen_broken;
+  for (const auto& [statement, list] : names) {
+    const auto shown = is_verbose || list.size() <= max_names + 1 ? list.size() : max_names;
+    texts.push_back(fmt::format("{}: {}{}.", statement, fmt::join(std::span(list).first(shown), ", "),
+                                shown < list.size() ? fmt::format(" and {} more", list.size() - shown) : ""));
+  }
+  texts.push_back(
+      fmt::format("Not seen broken, which is no proof: {}. Never checked: restarts and duplicated messages.",
+                  app::pluralize(rules.not_seen_broken.size(), "rule")));
   return texts;
 }
 
@@ -288,14 +360,18 @@ std::string format_text(const diagnosis_report& report, bool is_verbose, bool co
     return text + report.start_failure;
   if (!report.milestones.empty())
     text += '\n' + paragraphs(describe_milestones(report));
-  text += summarize_findings(report, colour) + summarize_grades(report, colour) + '\n' +
-          paragraphs(describe_coverage(report, is_verbose));
+  auto footer = '\n' + paragraphs(describe_coverage(report, is_verbose));
   if (!report.page.empty())
-    text += fmt::format("Evidence and source: {}\n", report.page);
+    footer += fmt::format("Evidence and source: {}\n", report.page);
   if (!report.findings.empty() || report.has_violation_or_failure())
-    text += fmt::format(
+    footer += fmt::format(
         "To replay a run with its evidence, which replaces that page, add: --seed {} --only RUN\n",
         report.seed);
+  constexpr std::ptrdiff_t max_lines = 70;
+  text +=
+      summarize_within(report, is_verbose ? PTRDIFF_MAX : max_lines - std::ranges::count(text + footer, '\n'),
+                       colour) +
+      footer;
   return is_verbose ? format_evidence(report, colour) + text : text;
 }
 

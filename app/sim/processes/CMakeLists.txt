@@ -4,7 +4,7 @@
 set(preload_library /dev/null)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
   add_library(troupe_preload MODULE
-    preload/clocks.cpp preload/descriptors.cpp preload/entry.cpp preload/files.cpp preload/go.cpp
+    preload/clocks.cpp preload/descriptors.cpp preload/entry.cpp preload/files.cpp preload/go.cpp preload/helper.cpp
     preload/machine.cpp preload/paths.cpp preload/scheduler.cpp preload/sockets.cpp preload/tasks.cpp)
   target_compile_options(troupe_preload PRIVATE
     $<FILTER:$<TARGET_PROPERTY:troupe_options,INTERFACE_COMPILE_OPTIONS>,INCLUDE,^-W>

@@ -103,9 +103,9 @@ preload::program_kind classify_binary(const std::filesystem::path& path, std::if
   const auto obstacle = is_go ? obstacle_in_go(elf, build_info) : "";
   refuse_if(!obstacle.empty(), obstacle);
   refuse_if(is_sanitized(file, elf), "is built with a sanitizer, which bypasses the C library");
-  refuse_if(loader.empty() && !(is_go && elf.e_type == ET_EXEC),
-            "is linked statically, so it cannot load the library that provides virtual time");
   using enum preload::program_kind;
+  if (loader.empty() && !(is_go && elf.e_type == ET_EXEC))
+    return static_helper;
   return !is_go ? ordinary : loader.empty() ? static_go : dynamic_go;
 }
 
@@ -122,7 +122,8 @@ preload::program_kind classify_program(const std::filesystem::path& program) {
     const auto real_name = std::filesystem::canonical(path, ignored).filename().string();
     if (start.starts_with(ELFMAG) && !real_name.starts_with("ld-linux")) {
       const auto kind = classify_binary(path, file, start);
-      if (kind == preload::program_kind::static_go && depth > 0)
+      if ((kind == preload::program_kind::static_go || kind == preload::program_kind::static_helper) &&
+          depth > 0)
         throw needs_real_time("the interpreter of its script is linked statically");
       return kind;
     }
@@ -133,6 +134,13 @@ preload::program_kind classify_program(const std::filesystem::path& program) {
     path = interpreter;
   }
   return preload::program_kind::ordinary;
+}
+
+void refuse_static_program(const std::filesystem::path& program) {
+  const auto name = program.filename().string();
+  throw needs_real_time(fmt::format(
+      "{} is linked statically, so it cannot load the library that provides virtual time{}", printable(name),
+      name.starts_with("ldconfig") ? " (Python starts it for `import uuid` and `ctypes.util`)" : ""));
 }
 
 } // namespace troupe::sim

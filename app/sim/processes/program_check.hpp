@@ -10,4 +10,7 @@ namespace troupe::sim {
 /// interpreter. Throws needs_real_time if it cannot.
 preload::program_kind classify_program(const std::filesystem::path& program);
 
+/// Throws needs_real_time for a static program that is more than a helper.
+[[noreturn]] void refuse_static_program(const std::filesystem::path& program);
+
 } // namespace troupe::sim

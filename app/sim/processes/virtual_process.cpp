@@ -163,7 +163,10 @@ void virtual_process::spawn(const launch& setup) {
     environment.emplace_back("PYTHONUNBUFFERED=1");
   environment.insert(environment.end(), runtime_settings.begin(), runtime_settings.end());
   auto command = setup.command;
-  if (classify_program(command.front()) != preload::program_kind::ordinary) // the library must start it
+  const auto kind = classify_program(command.front());
+  if (kind == preload::program_kind::static_helper)
+    refuse_static_program(command.front());
+  if (kind != preload::program_kind::ordinary) // the library must start it
     command.insert(command.begin(), {"/bin/sh", "-c", R"(exec "$0" "$@")"});
   child_.emplace(command, config_.guard, environment,
                  child_options{.input = setup.inbox.child_input(), .prepare = prepare_child});
@@ -325,6 +328,8 @@ void virtual_process::read_outbox(const record_sink& sink) {
         has_started_ || header.kind == record_kind::message || header.kind == record_kind::connected;
     if (header.kind == record_kind::unsupported)
       throw needs_real_time(std::string(bytes));
+    if (header.kind == record_kind::no_helper)
+      refuse_static_program(bytes);
     if (header.kind == record_kind::executes)
       state_->program = classify_program(bytes);
     else

@@ -36,7 +36,7 @@ std::vector<std::string> grade_lines(const run_result& run) {
       app::pluralize(run.stats.duplicates, "duplicate"), tier(2),
       run.latency.median ? fmt::format("{:.2f} ms", *run.latency.median * 1000) : "unknown", tier(3))};
   for (const auto& grade : run.analysis.grades)
-    lines.push_back(grade.text);
+    lines.push_back(grade.text());
   return lines;
 }
 
@@ -96,15 +96,29 @@ std::string explanation_of(const std::string& trace) {
   return text;
 }
 
+std::string likely_cause_of(const diagnosis::analysis& analysis) {
+  if (!analysis.likely)
+    return {};
+  const auto& symptom = analysis.likely->symptom;
+  const auto blamed =
+      analysis.likely->blame([&](diagnosis::rule suspect) { return analysis.find(suspect) != nullptr; });
+  const auto& cause = blamed.empty() ? symptom : *analysis.find(blamed.front());
+  return paragraph(
+      fmt::format("The likely cause is {}. {} {}", title_of(cause.broken), symptom.summary, cause.remedy), 2);
+}
+
 std::string cause_of(const run_result& run, const std::optional<illustrated_finding>& cause) {
   if (cause)
     return fmt::format("  The cause is {}.\n{}", title_of(cause->finding.broken), format_finding(*cause));
   const auto broken = list_violations({run});
+  const auto likely = likely_cause_of(run.analysis);
   return broken.empty()
-             ? ""
-             : paragraph(fmt::format("This run also broke {}, but the messages prove no link to its failure.",
-                                     broken),
-                         2);
+             ? likely
+             : likely +
+                   paragraph(
+                       fmt::format("This run also broke {}, but the messages prove no link to its failure.",
+                                   broken),
+                       2);
 }
 
 /// Whether the line is a frame of a stack, as Node.js, Java and Ruby print them.

@@ -114,16 +114,22 @@ void write_run(json_writer& out, const run_result& run) {
   out.member("seed", run.plan.seed);
   if (run.hash)
     out.member("hash", fmt::format("{:016x}", *run.hash));
-  out.member("passed", run.verdict.passed());
+  out.member("passed", run.is_undecided() ? std::nullopt : std::optional(run.verdict.passed()));
+  out.member("partial", run.stats.is_partial);
   out.member("failed_checks", run.verdict.failed_checks);
   out.member("warnings", run.verdict.warnings);
   out.member("tiers", run.verdict.tiers);
   out.member("findings", run.analysis.findings, [&](const auto& found) { write_finding(out, found); });
   if (run.analysis.cause)
     out.member("cause", describe(*run.analysis.cause).name);
+  if (run.analysis.likely) {
+    out.key("symptom");
+    out.object([&] { write_finding(out, run.analysis.likely->symptom); });
+  }
   out.member("grades", run.analysis.grades, [&](const diagnosis::grade_explanation& grade) {
     out.member("metric", grade.metric);
-    out.member("text", grade.text);
+    out.member("text", grade.text());
+    out.member("remedy", grade.remedy);
   });
   write_messages(out, run.stats);
   write_requests(out, run.stats);

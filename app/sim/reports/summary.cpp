@@ -162,7 +162,7 @@ std::string format_grades(const std::vector<run_result>& results) {
     std::string lines;
     for (const auto& grade : run.analysis.grades)
       if (examples.try_emplace({run.plan.scenario->name, grade.metric}, &run).first->second == &run)
-        lines += paragraph(grade.text, 4).replace(2, 1, "-");
+        lines += paragraph(grade.text(), 4).replace(2, 1, "-");
     if (!lines.empty())
       text += fmt::format("{} (seed {}){}:\n{}", run.plan.scenario->name, run.plan.seed,
                           run.verdict.passed() || !run.verdict.tiers
@@ -180,7 +180,7 @@ std::string format_advice(const std::vector<run_result>& results) {
   const auto& analysis = results.front().analysis;
   for (const auto& found : analysis.findings)
     if (!is_violation(found.broken) && std::ranges::none_of(analysis.grades, [&](const auto& grade) {
-          return grade.text.ends_with(found.summary);
+          return grade.reason == found.summary;
         }))
       text += paragraph(fmt::format("{}: {}", describe(found.broken).name, found.summary), 2).substr(2);
   return text;

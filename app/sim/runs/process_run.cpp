@@ -132,6 +132,9 @@ class process_run final : process_listener {
       observer_.on_progress(now - start_, simulation_.leader());
     }
     publish_events();
+    if (!simulation_.finished() && settings_.is_cut_short &&
+        settings_.is_cut_short(scenario_, simulation_.stats()))
+      simulation_.cut_short();
     return true;
   }
 
@@ -230,6 +233,7 @@ class process_run final : process_listener {
       stats.first_failure = as_failure(*analysis.find(*forbidden), start_);
       stats.violations.push_back(to_string(*stats.first_failure));
       analysis.cause = forbidden;
+      analysis.likely.reset();
     }
     auto graded = make_result(plan_, scenario_, std::move(stats), simulation_.errors());
     graded.analysis = std::move(analysis);

@@ -21,6 +21,8 @@ struct process_settings {
   std::string replica_traces = {};
   /// Is asked often, with the time since the start of the run. The run is abandoned once it returns true.
   std::function<bool(duration)> is_cancelled = {};
+  /// Is asked as often. Once it returns true, the run ends with a partial result.
+  std::function<bool(const course::scenario&, const course::run_stats&)> is_cut_short = {};
   /// Gets what has happened in a run that is abandoned.
   std::function<void(const run_plan&, const course::run_stats&, const run_recording&)> on_interrupt = {};
   /// Further variables for a replica, as `NAME=value`.

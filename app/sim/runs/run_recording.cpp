@@ -29,7 +29,9 @@ observed_message interpreted(const diagnosis::protocol& known, observed_message 
   item.body =
       std::make_shared<const diagnosis::message_body>(diagnosis::read_body(observed.bytes, {}, observed.to));
   const auto meaning = known.interpret(item);
-  observed.role = meaning.part == diagnosis::role::other ? "" : to_string(meaning.part);
+  // In a protocol that is only partly recognized, what looks like an append may be the reply to one.
+  const bool is_doubtful = meaning.part == diagnosis::role::append && !known.is_recognized();
+  observed.role = meaning.part == diagnosis::role::other || is_doubtful ? "" : to_string(meaning.part);
   if (meaning.term >= 0)
     observed.term = static_cast<std::uint64_t>(*meaning.term);
   observed.guesses_term = observed.guesses_term && !meaning.term;

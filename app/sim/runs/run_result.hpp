@@ -41,6 +41,9 @@ struct latency_stats {
 
 /// Kept small, because a long sweep stores one per run.
 struct run_result {
+  /// Whether it was cut short before it had failed.
+  bool is_undecided() const { return stats.is_partial && verdict.passed(); }
+
   run_plan plan;
   course::run_stats stats; ///< without the latency samples
   latency_stats latency;

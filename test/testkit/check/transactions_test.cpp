@@ -94,6 +94,17 @@ TEST_CASE("the list-append format is detected from the first client operation") 
   CHECK_FALSE(transactions::is_list_append(""));
 }
 
+TEST_CASE("a list-append history may be one vector, also on one line") {
+  const auto lines = sequential({"[[:append x 1]]", "[[:r x []]]", "[[:r x [1]]]"});
+  REQUIRE_FALSE(anomaly_names(lines).empty());
+  auto text = '[' + lines + ']';
+  CHECK(transactions::is_list_append(text));
+  CHECK(anomaly_names(text) == anomaly_names(lines));
+  std::erase(text, '\n');
+  CHECK(anomaly_names(text) == anomaly_names(lines));
+  CHECK_FALSE(parse_error('[' + lines).empty());
+}
+
 TEST_CASE("malformed list-append histories are rejected with a specific error") {
   const auto invocation = line(1, ":invoke", "[[:append x 1]]");
   CHECK(parse_error("; nothing\n") == "1: no transactions in the history");

@@ -152,4 +152,17 @@ TEST_CASE("p99 uses the nearest rank") {
   CHECK_FALSE(p99_seconds({}));
 }
 
+TEST_CASE("a partial run fails only by what no continuation could mend") {
+  run_stats stats;
+  stats.is_partial = true;
+  stats.puts = stats.puts_unanswered = 56;
+  stats.gets_not_generated = 4; // of at most 48
+  CHECK_FALSE(is_bound_to_fail(example(), stats));
+  CHECK(passes(stats));
+  CHECK_FALSE(grade(example(), stats).tiers);
+  stats.gets_not_generated = 5; // of at most 49
+  CHECK(is_bound_to_fail(example(), stats));
+  CHECK(grade(example(), stats).failed_checks.size() == 1);
+}
+
 } // namespace troupe::test::grade_test

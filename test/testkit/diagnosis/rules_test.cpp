@@ -136,21 +136,25 @@ TEST_CASE_FIXTURE(first_term, "rules: a candidate may ignore the votes of a term
 }
 
 TEST_CASE_FIXTURE(written_run, "grades: an unanswered put is followed only as far as the messages show it") {
-  elect(0, 1, {1, 2, 3, 4});
+  elect(4, 1, {1, 2});
+  replicate(4, 1, {1, 2}, "");
+  elect(0, 2, {1, 2, 3, 4});
   put(0, "newvalue");
   std::string fate;
-  SUBCASE("the winner never acts as the leader") { fate = "1 delivered, but not answered"; }
+  SUBCASE("the winner never acts as the leader") {
+    fate = "1 delivered, but neither answered nor redirected";
+  }
   SUBCASE("no append shows it") {
-    offer(0, 1, 1, "");
+    offer(0, 2, 1, "");
     fate = "1 delivered to a leader, but not answered";
   }
   SUBCASE("one peer gets it") {
-    offer(0, 1, 1, "newvalue");
-    send(0, 2, "append", R"("term":1,"entries":["might-be-any-encoded-entry"])");
-    fate = "1 sent on in an append, but not answered";
+    offer(0, 2, 1, "newvalue");
+    send(0, 2, "append", R"("term":2,"entries":["might-be-any-encoded-entry"])");
+    fate = "1 sent on, but not to a majority";
   }
   SUBCASE("two peers get it") {
-    replicate(0, 1, {1, 2}, "newvalue");
+    replicate(0, 2, {1, 2}, "newvalue");
     fate = "1 sent on to a majority, but not answered";
   }
   course::scenario scenario;
@@ -159,7 +163,7 @@ TEST_CASE_FIXTURE(written_run, "grades: an unanswered put is followed only as fa
   stats.puts = stats.puts_unanswered = 1;
   std::string text;
   for (const auto& grade : analyze(scenario, stats).grades)
-    text += grade.text;
+    text += grade.text();
   CHECK_MESSAGE(text.find(fate) != text.npos, text);
 }
 

@@ -106,9 +106,13 @@ class written_run {
       "append_ack": [{"type": "accepted", "term": "term", "match_index": "m"}],
       "append_refusal": [{"type": "refused", "term": "term"}]})",
                                               "test");
+    protocol.patterns[diagnosis::role::append][0].positions[diagnosis::position::prev_index].offset =
+        index_offset;
+    if (!is_recognized)
+      protocol = {};
     protocol.timers = timers;
     stats.elapsed = now_.since_start;
-    stats.first_failure = {failure, no_replica, "", now_, "G"};
+    stats.first_failure = {failure, no_replica, "about MID G", now_, "G"};
     return diagnosis::analyze(transcript(), protocol, scenario, stats);
   }
 
@@ -123,6 +127,8 @@ class written_run {
     return text;
   }
 
+  bool is_recognized = true;
+  int index_offset = 0; ///< of the previous index
   diagnosis::timers timers{150ms, 6s};
   course::failure_kind failure = course::failure_kind::wrong_value;
 

@@ -39,7 +39,7 @@ struct micro_op {
   bool is_append() const { return kind == kind::append; }
 };
 
-/// Line numbers serve as timestamps.
+/// Line numbers serve as timestamps, except that each event is later than the one before it.
 using timestamp = std::size_t;
 constexpr timestamp never = std::numeric_limits<timestamp>::max();
 

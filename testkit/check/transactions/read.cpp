@@ -15,7 +15,7 @@ using history::completion;
 using history::edn_reader;
 using history::read_error;
 
-/// One history line. The fields are unparsed EDN.
+/// One invocation or completion. The fields are unparsed EDN.
 struct event {
   std::size_t line = 0;
   std::string_view type{}, process{}, function{}, value{};
@@ -23,11 +23,10 @@ struct event {
   bool is_client_event() const { return process != ":nemesis"; }
 };
 
-event parse(std::string_view text, std::size_t line) {
-  event parsed{.line = line};
-  edn_reader reader(text, line);
+event parse(edn_reader& reader) {
   reader.skip_tag();
   reader.expect('{');
+  event parsed{.line = reader.line()};
   while (!reader.at('}')) {
     const auto field = reader.skip();
     const auto value = reader.skip();
@@ -41,25 +40,20 @@ event parse(std::string_view text, std::size_t line) {
       parsed.value = value;
   }
   reader.expect('}');
-  reader.expect_end();
   return parsed;
-}
-
-template <class ReadEvent>
-void for_each_event(std::string_view text, ReadEvent read_event) {
-  history::for_each_line(text, [&](std::string_view line, std::size_t number) {
-    if (!line.starts_with(';'))
-      read_event(line, number);
-  });
 }
 
 class reader {
  public:
   list_append_history read(std::string_view text) {
-    for_each_event(text, [&](std::string_view line, std::size_t number) {
-      if (const auto parsed = parse(line, number); parsed.is_client_event())
+    edn_reader input(text, 1);
+    const auto closer = input.open_sequence();
+    while (closer ? !input.at(*closer) : !input.at_end())
+      if (const auto parsed = parse(input); parsed.is_client_event())
         on_event(parsed);
-    });
+    if (closer)
+      input.expect(*closer);
+    input.expect_end();
     if (history_.transactions.empty())
       throw read_error(1, "no transactions in the history");
     return std::move(history_);
@@ -67,6 +61,7 @@ class reader {
 
  private:
   void on_event(const event& parsed) {
+    time_ = std::max(time_ + 1, parsed.line);
     if (!parsed.function.empty() && parsed.function != ":txn")
       throw read_error(parsed.line, fmt::format(":f is {}, expected :txn", quote(parsed.function, 40)));
     if (parsed.type == ":invoke")
@@ -85,8 +80,7 @@ class reader {
                        fmt::format("process {} invokes a transaction while the one in line {} is pending",
                                    printable(parsed.process),
                                    history_.transactions[pending->second].invoked_at));
-    transaction txn{
-        .client = std::string(parsed.process), .ops = read_ops(parsed), .invoked_at = parsed.line};
+    transaction txn{.client = std::string(parsed.process), .ops = read_ops(parsed), .invoked_at = time_};
     for (const auto& op : txn.ops)
       if (op.is_append())
         register_append(op, parsed.line);
@@ -112,7 +106,7 @@ class reader {
     if (parsed.type == ":info")
       return;
     txn.completion = parsed.type == ":ok" ? completion::ok : completion::refused;
-    txn.completed_at = parsed.line;
+    txn.completed_at = time_;
     if (txn.completion != completion::ok)
       return;
     auto completed_ops = read_ops(parsed);
@@ -163,6 +157,7 @@ class reader {
   }
 
   list_append_history history_;
+  timestamp time_ = 0;
   std::unordered_map<std::string, std::size_t> pending_;    ///< process -> transaction index
   std::unordered_map<std::uint64_t, std::size_t> appended_; ///< (key, element) -> line
 };
@@ -178,20 +173,17 @@ symbol symbol_table::intern(std::string_view text) {
 }
 
 bool is_list_append(std::string_view text) {
-  bool decided = false, has_transaction = false;
-  for_each_event(text, [&](std::string_view line, std::size_t number) {
-    if (decided)
-      return;
-    try {
-      const auto parsed = parse(line, number);
-      decided = parsed.is_client_event();
-      has_transaction = decided && parsed.value.starts_with('[') && parsed.function != ":read" &&
-                        parsed.function != ":write" && parsed.function != ":cas";
-    } catch (const read_error&) {
-      decided = true;
-    }
-  });
-  return has_transaction;
+  try {
+    edn_reader input(text, 1);
+    input.open_sequence();
+    auto first = parse(input);
+    while (!first.is_client_event())
+      first = parse(input);
+    return first.value.starts_with('[') && first.function != ":read" && first.function != ":write" &&
+           first.function != ":cas";
+  } catch (const read_error&) {
+    return false;
+  }
 }
 
 list_append_history read(std::string_view text) {

@@ -14,14 +14,14 @@ namespace {
 instance word_accepted_mismatch(const checked_run& run, const raft_message& append, const raft_message& ack,
                                 const log_entry& previous) {
   const bool has_rival = run.logs.may_have_rival(ack.from, previous, ack.sent);
-  finding found{
-      rule::accepted_mismatch,
-      ack.from,
-      fmt::format("{} accepted entries that follow {}, although it {}.", to_string(ack.from),
-                  to_string(previous),
-                  has_rival ? "had only been given another term's entry at that index"
-                            : "had not been given that entry"),
-      {arrival(append, "gets entries that follow " + to_string(previous)), decision(ack, "accepts them")}};
+  finding found{rule::accepted_mismatch,
+                ack.from,
+                fmt::format("{} accepted entries that follow {}, although it {}.", to_string(ack.from),
+                            run.tree.name_of(previous),
+                            has_rival ? "had only been given another term's entry at that index"
+                                      : "had not been given that entry"),
+                {arrival(append, "gets entries that follow " + run.tree.name_of(previous)),
+                 decision(ack, "accepts them")}};
   if (has_rival && !append.read(position::prev_term))
     found.remedy =
         "Send the term of the entry at the previous index, and refuse an append where yours differs.";
@@ -64,7 +64,7 @@ definition accepted_mismatch() {
                " that entry has the previous term. Otherwise it changes nothing and refuses, so that the"
                " leader goes back.",
            .situation = "an append reaches a follower that has another term's entry at the previous index",
-           .may_follow_from = {rule::phantom_entry},
+           .may_follow_from = {rule::misplaced_entry, rule::phantom_entry},
            .code_words = "if prev log term"},
           {input::appends, input::acks, input::values, input::positions},
           check_accepted_mismatch};

@@ -65,7 +65,7 @@ definition ack_before_majority() {
                "A leader answers a put only when a majority of all replicas, itself included, has stored"
                " that entry. Each replica counts once.",
            .situation = "a put stays one copy short of a majority",
-           .may_follow_from = {rule::accepted_mismatch, rule::ack_beyond_append},
+           .may_follow_from = {rule::misplaced_entry, rule::accepted_mismatch, rule::ack_beyond_append},
            .code_words = "majority quorum commit /2 count>"},
           {},
           check_ack_before_majority};

@@ -13,16 +13,16 @@ namespace {
 
 instance word_ack_beyond_append(const checked_run& run, const commit& claim, const acknowledgement& reply) {
   const auto& ack = *reply.ack;
-  const auto index = *ack.read(position::match_index);
+  const auto index = ack.body->text(ack.matched->positions.at(position::match_index).name);
   return {{rule::ack_beyond_append,
            ack.from,
            fmt::format("{} acknowledged index {}, which the append had not matched, and {} then committed {} "
                        "without a majority. Only {} can have had it.",
-                       to_string(ack.from), index, to_string(ack.to), to_string(claim.entry),
+                       to_string(ack.from), index, to_string(ack.to), run.tree.name_of(claim.entry),
                        list_of(run.logs.who_may_have(claim.entry, claim.proof->sent))),
            {arrival(*reply.appends.front(), "gets an append without that entry"),
             decision(ack, fmt::format("acknowledges index {}", index)),
-            sending(*claim.proof, "has committed " + to_string(claim.entry))}}};
+            sending(*claim.proof, "has committed " + run.tree.name_of(claim.entry))}}};
 }
 
 /// Whether the leader has had replies from enough followers with longer, older logs to make a majority, and

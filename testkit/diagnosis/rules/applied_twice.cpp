@@ -42,16 +42,17 @@ std::optional<repeated_put> find_repeated(const checked_run& run, const operatio
 instance word_applied_twice(const checked_run& run, const repeated_put& found) {
   const auto value = quote_start(found.get.value);
   const auto& missed = *run.observed.puts[found.missed];
-  return {{rule::applied_twice,
-           found.get.ok()->from,
-           fmt::format(
-               "{} applied the put of {} again after that of {}, although the client had sent it only once.",
-               to_string(found.get.ok()->from), value, quote_start(missed.value)),
-           {sending(*run.first_appends[found.put], "replicates " + value),
-            sending(*missed.ok(), "acknowledges the later put"),
-            decision(*found.copy.append, "replicates the first again, as " + to_string(found.copy.entry)),
-            sending(*found.get.ok(), "answers a get with " + value)},
-           found.get.key}};
+  return {
+      {rule::applied_twice,
+       found.get.ok()->from,
+       fmt::format(
+           "{} applied the put of {} again after that of {}, although the client had sent it only once.",
+           to_string(found.get.ok()->from), value, quote_start(missed.value)),
+       {sending(*run.first_appends[found.put], "replicates " + value),
+        sending(*missed.ok(), "acknowledges the later put"),
+        decision(*found.copy.append, "replicates the first again, as " + run.tree.name_of(found.copy.entry)),
+        sending(*found.get.ok(), "answers a get with " + value)},
+       found.get.key}};
 }
 
 check_result check_applied_twice(const checked_run& run) {

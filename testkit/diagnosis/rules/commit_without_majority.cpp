@@ -15,7 +15,8 @@ instance word_commit_without_majority(const checked_run& run, const commit& clai
   const auto& proof = *claim.proof;
   finding found{rule::commit_without_majority, proof.from,
                 fmt::format("{}, as the leader of term {}, committed {} when only {} can have had it.",
-                            to_string(proof.from), claim.term, to_string(claim.entry), list_of(holders)),
+                            to_string(proof.from), claim.term, run.tree.name_of(claim.entry),
+                            list_of(holders)),
                 quote_commit(run, claim)};
   if (found.evidence.size() == 1 && claim.entry.term < claim.term)
     found.remedy = "Commit nothing on winning, and as a follower nothing beyond the leader's commit index.";
@@ -52,7 +53,7 @@ definition commit_without_majority() {
                  "begin at 0 in each term. A reply counts only in the term of its append, only if it is a "
                  "success, and only for the entries of that append: the leader's log may have grown since.",
        .situation = "only a minority acknowledges an entry",
-       .may_follow_from = {rule::accepted_mismatch, rule::ack_before_majority},
+       .may_follow_from = {rule::misplaced_entry, rule::accepted_mismatch, rule::ack_before_majority},
        .code_words = "match ]= src majority"},
       {input::appends, input::acks, input::values, input::positions},
       check_commit_without_majority};

@@ -1,7 +1,7 @@
 // A replica exits by itself, or one of its threads ends with an exception.
 //
-// Evidence: its error output, and the last message that had reached it. Crashes are the same if they have
-// the same kind of error at the same place.
+// Evidence: its error output, and the message that it has read last, if that is clear. Crashes are the same
+// if they have the same kind of error at the same place.
 
 #include "protocol/quote.hpp"
 #include "testkit/diagnosis/error_output.hpp"
@@ -11,16 +11,35 @@ namespace troupe::diagnosis::rules {
 
 namespace {
 
-/// The last message from a peer or a client that had reached the replica, or null.
+/// The message that the replica has read just before its crash, or null. A replica can sleep or fall behind,
+/// so all that have arrived since its last sign of life must be of one type.
 const message* last_input(const raft_run& run, const crash_event& event) {
-  const auto inputs = run.arrived_between(event.replica, {}, event.at);
-  const message* last = inputs.empty() ? nullptr : inputs.back();
+  constexpr duration max_handling_time = 1ms;
+  std::vector<const message*> inputs;
+  std::set<instant> outputs{instant{}};
+  const auto note = [&](const message& item) {
+    if (item.to == event.replica && item.arrival < event.at)
+      inputs.push_back(&item);
+    if (item.from == event.replica)
+      outputs.insert(item.sent);
+  };
+  std::ranges::for_each(run.messages, note);
   for (const auto& request : run.observed.operations)
-    for (const auto& sent : request.attempts)
-      if (sent.request.to == event.replica && sent.request.arrival <= event.at &&
-          (!last || sent.request.arrival > last->arrival))
-        last = &sent.request;
-  return last;
+    for (const auto& sent : request.attempts) {
+      note(sent.request);
+      note(sent.reply);
+    }
+
+  if (inputs.empty())
+    return nullptr;
+  const auto* last = std::ranges::max(inputs, {}, &message::arrival);
+  const auto active = *std::prev(outputs.upper_bound(last->arrival));
+  std::erase_if(inputs, [&](const message* item) { return item->arrival < active; });
+  const auto is_alike = [type = read_body(last->bytes).type](const message* item) {
+    return read_body(item->bytes).type == type;
+  };
+  return event.at - last->arrival <= max_handling_time && std::ranges::all_of(inputs, is_alike) ? last
+                                                                                                : nullptr;
 }
 
 instance word_crash(const raft_run& run, const crash_event& event) {

@@ -27,14 +27,15 @@ instance word_short_log(const checked_run& run, const impossible_log& claim) {
       rule::dropped_entry, request->from,
       fmt::format("{} had {} {}, but later its log ended with {}. No later leader had replaced that entry.",
                   to_string(request->from), given->append ? "acknowledged" : "committed",
-                  to_string(given->entry), to_string(last)),
-      quote_promise(*given)};
+                  run.tree.name_of(given->entry), run.tree.name_of(last)),
+      quote_promise(run, *given)};
   const auto* cut = cutting_append(run, *given, *request, last.index);
   if (cut)
-    found.evidence.push_back(handling(*cut, fmt::format("gets an append that ends at index {}", last.index)));
+    found.evidence.push_back(
+        handling(*cut, fmt::format("gets an append that ends at index {}", run.tree.own_index(last.index))));
   else
     found.evidence.back().shows_code = true;
-  found.evidence.emplace_back(sending(*request, "says that its log ends with " + to_string(last)))
+  found.evidence.emplace_back(sending(*request, "says that its log ends with " + run.tree.name_of(last)))
       .shows_code = !cut;
   return {.found = std::move(found), .has_omitted = is_between(run.tree, last.index, given->entry)};
 }
@@ -44,11 +45,12 @@ instance word_overwrite(const checked_run& run, const log_tree::content& sent, c
   finding found{
       rule::dropped_entry, leader.replica,
       fmt::format("{} was elected with {}, but as the leader of term {} it sent a new entry in that place.",
-                  to_string(leader.replica), to_string(sent.entry), leader.term),
-      quote_promise(given)};
+                  to_string(leader.replica), run.tree.name_of(sent.entry), leader.term),
+      quote_promise(run, given)};
   if (leader.first_append->sent < sent.append->sent)
     found.evidence.push_back(decision(*leader.first_append, "begins to lead"));
-  found.evidence.push_back(decision(*sent.append, fmt::format("sends another entry {}", sent.entry.index)));
+  found.evidence.push_back(
+      decision(*sent.append, fmt::format("sends another entry {}", run.tree.own_index(sent.entry.index))));
   return {.found = std::move(found), .has_omitted = is_between(run.tree, sent.entry.index - 1, given.entry)};
 }
 
@@ -116,7 +118,7 @@ definition dropped_entry() {
                "has another term's entry at that index. An append can arrive after a later one, so it "
                "must not cut off what follows its entries. A leader never deletes an entry.",
            .situation = "a follower gets an append after a later one, and then campaigns",
-           .may_follow_from = {rule::stale_term_accepted},
+           .may_follow_from = {rule::misplaced_entry, rule::stale_term_accepted},
            .code_words = "log log= [: [0: del pop( :]"},
           {input::appends, input::acks, input::values, input::positions, input::last_entries},
           check_dropped_entry};

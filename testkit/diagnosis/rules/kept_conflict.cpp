@@ -26,11 +26,11 @@ instance word_kept_conflict(const checked_run& run, const raft_message& shown, c
   const auto shared = run.tree.last_shared(old, given.entry).index;
   finding found{rule::kept_conflict, shown.from,
                 fmt::format("{} still had {} after it had acknowledged other entries from index {} on.",
-                            to_string(shown.from), to_string(old), shared + 1),
-                quote_promise(given)};
+                            to_string(shown.from), run.tree.name_of(old), run.tree.own_index(shared + 1)),
+                quote_promise(run, given)};
   found.evidence.back().shows_code = true;
-  found.evidence.push_back(
-      sending(shown, (shown.is_campaign() ? "says that its log ends with " : "sends ") + to_string(old)));
+  found.evidence.push_back(sending(shown, (shown.is_campaign() ? "says that its log ends with " : "sends ") +
+                                              run.tree.name_of(old)));
   return {.found = std::move(found), .has_omitted = is_between(run.tree, shared, broken.entry)};
 }
 

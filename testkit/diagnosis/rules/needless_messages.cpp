@@ -19,18 +19,18 @@ check_result check_needless_messages(const checked_run& run) {
 } // namespace
 
 definition needless_messages() {
-  return {
-      {.id = rule::needless_messages,
-       .name = "needless-messages",
-       .kind = rule_kind::grade,
-       .section = "5.3",
-       .remedy =
-           "Batch requests, send a heartbeat only after a pause, and repeat entries only after a timeout.",
-       .demand = "Send a heartbeat only to a follower that has had no append for a while, repeat entries "
-                 "only after a timeout, and put all waiting entries into one append. Longer intervals save"
-                 " the most, above all for peers that do not reply."},
-      {input::tiers},
-      check_needless_messages};
+  return {{.id = rule::needless_messages,
+           .name = "needless-messages",
+           .kind = rule_kind::grade,
+           .section = "5.3",
+           .remedy =
+               "Send heartbeats only after a pause, and batch requests. Batches can cost a tier for latency.",
+           .demand =
+               "Send a heartbeat only to a follower that has had no append for a while, repeat entries "
+               "only after a timeout, and put all waiting entries into one append. Longer intervals save"
+               " the most, above all for peers that do not reply."},
+          {input::tiers},
+          check_needless_messages};
 }
 
 } // namespace troupe::diagnosis::rules

@@ -85,7 +85,7 @@ check_result check_needless_refusal(const checked_run& run) {
     if (!has_used_vote(run, item) && !has_won(run, item.from, *item.term))
       result.instances.push_back(word_needless_refusal(run, item, *latest[item.to]));
   }
-  if (result.instances.size() < min_refusals)
+  if (result.instances.size() < min_refusals || answers_nothing(run))
     result.instances.clear();
   return result;
 }

@@ -42,7 +42,7 @@ instance word_old_term_commit(const checked_run& run, const commit& claim) {
   return {{rule::old_term_commit, claim.proof->from,
            fmt::format("{} committed {} in term {}, before any entry of its own term was on a majority. Only "
                        "{} can have had it.",
-                       to_string(claim.proof->from), to_string(claim.entry), claim.term,
+                       to_string(claim.proof->from), run.tree.name_of(claim.entry), claim.term,
                        list_of(run.logs.who_may_have(claim.entry, claim.proof->sent))),
            quote_commit(run, claim)}};
 }

@@ -26,14 +26,14 @@ instance word_phantom_entry(const checked_run& run, const raft_message& request,
       rule::phantom_entry,
       request.from,
       fmt::format("{} said that its log ended with {}, although it had been given no entry beyond index {}.",
-                  to_string(request.from), to_string(last), longest),
+                  to_string(request.from), run.tree.name_of(last), run.tree.own_index(longest)),
       {}};
   const auto repeated = repeated_appends(run, request.from, request.sent);
   if (!repeated.empty())
     found.evidence = {arrival(*repeated.front()->append, "gets entries for indexes that it has filled"),
                       decision(*repeated.front()->proof, "accepts them")};
-  found.evidence.emplace_back(sending(request, "says that its log ends with " + to_string(last))).shows_code =
-      repeated.empty();
+  found.evidence.emplace_back(sending(request, "says that its log ends with " + run.tree.name_of(last)))
+      .shows_code = repeated.empty();
   return {std::move(found)};
 }
 

@@ -32,8 +32,8 @@ definition read_by_deposed_leader() {
            .name = "read-by-deposed-leader",
            .kind = rule_kind::safety,
            .section = "8",
-           .remedy = "Confirm a get with a round of appends, or log it. Send those at once, not at the next "
-                     "heartbeat.",
+           .remedy = "Confirm a get with a round of appends, or log it. Send those at once, which can cost a "
+                     "tier for messages.",
            .demand = "A leader may have been replaced without knowing it. It answers a get only after a "
                      "majority has replied to an append that it sent after the get arrived, or it puts gets "
                      "into the log. Either way it sends the appends at once: a get that waits for the next "

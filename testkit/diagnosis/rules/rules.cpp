@@ -9,6 +9,7 @@ std::span<const definition> all() {
                                                    leader_without_majority(),
                                                    double_vote(),
                                                    stale_term_accepted(),
+                                                   misplaced_entry(),
                                                    accepted_mismatch(),
                                                    kept_conflict(),
                                                    dropped_entry(),
@@ -81,8 +82,7 @@ std::string list_of(const std::vector<replica_id>& replicas) {
   return text;
 }
 
-std::string largest_of(tally<std::string> counts) {
-  constexpr int max_parts = 4;
+std::string largest_of(tally<std::string> counts, int max_parts) {
   std::string text;
   for (int part = 0; part < max_parts && !counts.empty(); ++part) {
     const auto largest = counts.extract(*most_frequent(counts));

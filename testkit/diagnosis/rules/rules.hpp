@@ -71,6 +71,7 @@ definition crash();
 definition leader_without_majority();
 definition double_vote();
 definition stale_term_accepted();
+definition misplaced_entry();
 definition accepted_mismatch();
 definition kept_conflict();
 definition dropped_entry();
@@ -109,7 +110,7 @@ std::string count_of(std::size_t count, std::string_view noun);
 /// `0001, 0002 and 0004`.
 std::string list_of(const std::vector<replica_id>& replicas);
 /// `40 x, 12 y, 3 z`, for the largest counts.
-std::string largest_of(std::map<std::string, std::size_t> counts);
+std::string largest_of(std::map<std::string, std::size_t> counts, int max_parts = 4);
 
 /// A test for instance::has_stalled, which the requests of this period pass.
 std::function<bool(const operation&)> sent_during(instant from, instant until);

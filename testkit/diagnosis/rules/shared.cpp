@@ -23,23 +23,32 @@ bool may_be_repeated(const raft_run& run, put_index put, instant until) {
          std::any_of(request.attempts.begin(), request.attempts.end() - 1, was_kept);
 }
 
-std::string purpose_of(const raft_message& item, bool has_news) {
+/// What a message is for, and how to send fewer of its kind. Acknowledgements have no remedy of their own.
+std::pair<std::string, std::string_view> purpose_of(const raft_message& item, bool has_news) {
   if (item.outcome == "dead")
-    return "to dead replicas";
+    return {"to dead replicas",
+            "Send a peer that does not reply only one append in each heartbeat interval."};
   switch (item.part) {
   case role::append:
-    return item.is_heartbeat         ? "heartbeats"
-           : item.body->puts.empty() ? "appends that show no put"
-           : has_news                ? "appends with new puts"
-                                     : "appends that repeat puts";
+    if (item.is_heartbeat)
+      return {"heartbeats", "Send heartbeats less often, and only after a pause. The election timeout must "
+                            "still span several."};
+    if (item.body->puts.empty())
+      return {"appends that show no put",
+              "Let several gets share one round of appends. Waiting for them can cost a tier for latency."};
+    if (has_news)
+      return {"appends with new puts",
+              "Batch several puts in one append. Waiting for them can cost a tier for latency."};
+    return {"appends that repeat puts",
+            "Repeat entries only after a timeout or a refusal, and send all that a follower lacks at once."};
   case role::append_ack:
-    return "acknowledgements";
+    return {"acknowledgements", ""};
   case role::append_refusal:
-    return "refusals of appends";
+    return {"refusals of appends", describe(rule::slow_repair).remedy};
   case role::other:
-    return "of type " + quote(item.body->type);
+    return {"of type " + quote(item.body->type), describe(rule::needless_messages).remedy};
   default:
-    return "for elections";
+    return {"for elections", describe(rule::election_churn).remedy};
   }
 }
 
@@ -106,14 +115,14 @@ const possession* inherited(const raft_run& run, const candidacy& leader, put_in
              : nullptr;
 }
 
-std::vector<evidence_item> quote_promise(const promise& given) {
+std::vector<evidence_item> quote_promise(const checked_run& run, const promise& given) {
   if (!given.append)
-    return {sending(*given.proof, "has committed " + to_string(given.entry))};
+    return {sending(*given.proof, "has committed " + run.tree.name_of(given.entry))};
   return {arrival(*given.append, "gets entries from " + to_string(given.append->from)),
-          sending(*given.proof, "acknowledges them, and so " + to_string(given.entry))};
+          sending(*given.proof, "acknowledges them, and so " + run.tree.name_of(given.entry))};
 }
 
-std::vector<evidence_item> quote_commit(const raft_run& run, const commit& claim) {
+std::vector<evidence_item> quote_commit(const checked_run& run, const commit& claim) {
   constexpr std::size_t max_replies = 3;
   const auto& proof = *claim.proof;
   const auto& leader = run.candidacies.at({claim.term, proof.from});
@@ -123,7 +132,7 @@ std::vector<evidence_item> quote_commit(const raft_run& run, const commit& claim
   for (auto item = inputs.rbegin(); item != inputs.rend() && evidence.size() < max_replies; ++item)
     if ((*item)->part == role::append_ack || (*item)->part == role::append_refusal)
       evidence.push_back(handling(**item, "hears from " + to_string((*item)->from)));
-  evidence.push_back(sending(proof, "has committed " + to_string(claim.entry)));
+  evidence.push_back(sending(proof, "has committed " + run.tree.name_of(claim.entry)));
   evidence.back().shows_code = evidence.size() == 1;
   return evidence;
 }
@@ -274,7 +283,22 @@ check_result report_loops(rule broken, const retry_loops& loops, std::string sum
 
 // ---- messages
 
+bool answers_nothing(const raft_run& run) {
+  std::map<replica_id, std::int64_t> terms;
+  for (const auto& item : run.messages) {
+    auto& term = terms.try_emplace(item.from, item.term.value_or(0)).first->second;
+    if (item.body->type != run.messages.front().body->type || item.part == role::append ||
+        (item.term && *item.term - 1 > term))
+      return false;
+    term = item.term.value_or(term);
+  }
+  return std::ranges::all_of(run.observed.operations, [](const operation& item) {
+    return item.attempts.front().result == attempt::answer::none;
+  });
+}
+
 finding break_down_messages(const raft_run& run) {
+  tally<std::string_view> remedies{{describe(rule::needless_messages).remedy, 0}};
   tally<std::string> counts;
   std::map<std::string, const raft_message*> examples;
   std::vector<std::vector<bool>> was_sent(run.observed.replicas, std::vector<bool>(run.observed.puts.size()));
@@ -284,7 +308,9 @@ finding break_down_messages(const raft_run& run) {
       has_news = has_news || !was_sent[item.to.value][put];
       was_sent[item.to.value][put] = true;
     }
-    const auto purpose = purpose_of(item, has_news);
+    const auto [purpose, remedy] = purpose_of(item, has_news);
+    if (!remedy.empty())
+      ++remedies[remedy];
     ++counts[purpose];
     examples.emplace(purpose, &item);
   }
@@ -293,7 +319,10 @@ finding break_down_messages(const raft_run& run) {
           no_replica,
           fmt::format("The {} messages for {} include {}.", run.messages.size(),
                       count_of(run.observed.puts.size(), "put"), largest_of(counts)),
-          {sending(*examples[usual], fmt::format("sends the first of {} {}", counts[usual], usual))}};
+          {sending(*examples[usual], fmt::format("sends the first of {} {}", counts[usual], usual))},
+          "",
+          1,
+          *most_frequent(remedies)};
 }
 
 } // namespace troupe::diagnosis::rules

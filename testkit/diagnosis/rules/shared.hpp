@@ -23,10 +23,13 @@ instant next_append(const checked_run& run, instant time);
 const possession* possession_of(const raft_run& run, replica_id replica, put_index put, instant time);
 /// Proves that a leader was elected with the put: no leader without it has reached it since. Null otherwise.
 const possession* inherited(const raft_run& run, const candidacy& leader, put_index put);
+/// Whether a leader has sent a put for two indexes, or two puts for one. The puts that a replica has accepted
+/// then do not tell how long its log is. Defined in misplaced_entry.cpp.
+bool has_ambiguous_indexes(const raft_run& run);
 /// The messages of a promise.
-std::vector<evidence_item> quote_promise(const promise& given);
+std::vector<evidence_item> quote_promise(const checked_run& run, const promise& given);
 /// The messages of a commit.
-std::vector<evidence_item> quote_commit(const raft_run& run, const commit& claim);
+std::vector<evidence_item> quote_commit(const checked_run& run, const commit& claim);
 /// A test for instance::has_omitted: the put is in the log that ends with `whole`, after index `kept`.
 std::function<bool(put_index)> is_between(const log_tree& tree, std::int64_t kept, const log_entry& whole);
 /// The acknowledgements that name the committed entry's index, or a higher one, although their appends did
@@ -75,6 +78,8 @@ check_result report_loops(rule broken, const retry_loops& loops, std::string sum
 
 // ---- messages
 
+/// Whether no replica shows that it has read a message: none replies to anybody, or adopts a term.
+bool answers_nothing(const raft_run& run);
 /// Says what the messages between the replicas are for. Precondition: there are some.
 finding break_down_messages(const raft_run& run);
 

@@ -102,8 +102,9 @@ definition skipped_entry() {
                  "answers a put only after it has applied it.",
        .situation = "a leader is asked for a put that it has inherited and committed, and the positions show "
                     "that",
-       .may_follow_from = {rule::accepted_mismatch, rule::kept_conflict, rule::dropped_entry,
-                           rule::phantom_entry, rule::ack_before_majority, rule::unchecked_commit},
+       .may_follow_from = {rule::misplaced_entry, rule::accepted_mismatch, rule::kept_conflict,
+                           rule::dropped_entry, rule::phantom_entry, rule::ack_before_majority,
+                           rule::unchecked_commit},
        .code_words = "appl commit while range("},
       {input::appends},
       check_skipped_entry};

@@ -197,6 +197,7 @@ definition slow_repair() {
                "refuses an append can say where its log ends, or where the conflicting term begins. The "
                "leader then goes back there at once, and sends many entries in each append.",
            .situation = "a follower misses a put, and then stays in touch with its leader",
+           .may_follow_from = {rule::misplaced_entry},
            .code_words = "next - index"},
           {input::appends},
           check_slow_repair};

@@ -29,17 +29,25 @@ bool only_reports_term(const raft_message& ack, const raft_message& append, cons
 
 instance word_stale_term_accepted(const raft_run& run, const raft_message& append, const raft_message& ack,
                                   const term_claim& claim) {
-  return {{rule::stale_term_accepted,
-           ack.from,
-           fmt::format("{} had taken part in term {}, and then accepted an append of term {} from {}.",
-                       to_string(ack.from), claim.term, *append.term, to_string(append.from)),
-           {sending(*claim.proof, fmt::format("takes part in term {}", claim.term)),
-            arrival(append, fmt::format("gets an append of term {}", *append.term)),
-            decision(ack, "accepts it")}},
-          [&](put_index put) {
-            const auto& ok = *run.observed.puts[put]->ok();
-            return append.body->carries(put) && ok.from == append.from && ack.arrival <= ok.sent;
-          }};
+  // A reply with the old term shows that the replica has not kept the new one, so no comparison would help.
+  const std::string_view remedy =
+      ack.term && ack.term < claim.term
+          ? "Adopt every higher term, also when you vote, and never lower it: this reply has the old term."
+          : "";
+  return {
+      {rule::stale_term_accepted,
+       ack.from,
+       fmt::format("{} had taken part in term {}, and then accepted an append of term {} from {}.",
+                   to_string(ack.from), claim.term, *append.term, to_string(append.from)),
+       {sending(*claim.proof, fmt::format("takes part in term {}", claim.term)),
+        arrival(append, fmt::format("gets an append of term {}", *append.term)), decision(ack, "accepts it")},
+       "",
+       1,
+       remedy},
+      [&](put_index put) {
+        const auto& ok = *run.observed.puts[put]->ok();
+        return append.body->carries(put) && ok.from == append.from && ack.arrival <= ok.sent;
+      }};
 }
 
 /// The request that a vote answers, if the voter had left its term before it arrived. Null otherwise.
@@ -113,7 +121,7 @@ definition stale_term_accepted() {
            .name = "stale-term-accepted",
            .kind = rule_kind::safety,
            .section = "5.1",
-           .remedy = "Reject a message whose term is below your own, before anything else.",
+           .remedy = "Adopt every higher term, and reject a message with a lower one before anything else.",
            .demand =
                "A replica rejects a message whose term is below its own, before it changes anything. Its"
                " term never falls.",

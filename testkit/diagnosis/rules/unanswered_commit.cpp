@@ -90,6 +90,7 @@ definition unanswered_commit() {
                  "included. The commit index can then rise by several entries, and the leader answers the "
                  "client of each.",
        .situation = "one acknowledgement commits several puts",
+       .may_follow_from = {rule::misplaced_entry},
        .code_words = "majority quorum commit /2 count>"},
       {input::appends, input::acks, input::values},
       check_unanswered_commit};

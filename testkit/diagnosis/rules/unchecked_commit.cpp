@@ -106,8 +106,8 @@ definition unchecked_commit() {
                  "append. This also holds for heartbeats. Entries that conflict with the leader's are "
                  "deleted, with all that follow.",
        .situation = "a replica answers a get after a later leader has replaced its entry for that key",
-       .may_follow_from = {rule::accepted_mismatch, rule::kept_conflict, rule::phantom_entry,
-                           rule::ack_beyond_append},
+       .may_follow_from = {rule::misplaced_entry, rule::accepted_mismatch, rule::kept_conflict,
+                           rule::phantom_entry, rule::ack_beyond_append},
        .code_words = "commit min( leader"},
       {input::appends, input::acks, input::values},
       check_unchecked_commit};

@@ -130,9 +130,9 @@ instance word_vote_for_stale_log(const checked_run& run, const vote& cast, const
       run, cast,
       {rule::vote_for_stale_log, cast.grant->from,
        fmt::format("{} had {}, but voted in term {} for {}, whose log ended with {}.",
-                   to_string(cast.grant->from), to_string(given.entry), *cast.request->term,
-                   to_string(cast.request->from), to_string(*run.tree.last_entry_of(*cast.request))),
-       quote_promise(given)});
+                   to_string(cast.grant->from), run.tree.name_of(given.entry), *cast.request->term,
+                   to_string(cast.request->from), run.tree.name_of(*run.tree.last_entry_of(*cast.request))),
+       quote_promise(run, given)});
 }
 
 check_result check_vote_for_stale_log(const checked_run& run) {
@@ -145,8 +145,9 @@ check_result check_vote_for_stale_log(const checked_run& run) {
         return own && own->term < item.term &&
                (find_advantage(run, item, item.arrival) || find_later_entry(run, item, item.arrival));
       });
+  const bool values_tell = !has_ambiguous_indexes(run);
   for (const auto& cast : run.votes)
-    if (const auto ahead = find_advantage(run, *cast.request, cast.grant->sent))
+    if (const auto ahead = values_tell ? find_advantage(run, *cast.request, cast.grant->sent) : std::nullopt)
       result.instances.push_back(word_vote_for_stale_log(run, cast, *ahead));
     else if (const auto given = find_later_entry(run, *cast.request, cast.grant->sent))
       result.instances.push_back(word_vote_for_stale_log(run, cast, *given));
@@ -168,8 +169,8 @@ definition vote_for_stale_log() {
                "entries first, and then the lengths. That works only if a conflicting entry was deleted "
                "with all that follow it.",
            .situation = "a candidate asks a replica whose log is provably ahead",
-           .may_follow_from = {rule::stale_term_accepted, rule::accepted_mismatch, rule::kept_conflict,
-                               rule::dropped_entry, rule::phantom_entry},
+           .may_follow_from = {rule::misplaced_entry, rule::stale_term_accepted, rule::accepted_mismatch,
+                               rule::kept_conflict, rule::dropped_entry, rule::phantom_entry},
            .code_words = "if last log term >"},
           {input::vote_requests, input::votes, input::appends, input::acks, input::values},
           check_vote_for_stale_log};

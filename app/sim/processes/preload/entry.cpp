@@ -9,6 +9,7 @@
 #include <link.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <netdb.h>
 #include <sys/auxv.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -60,9 +61,10 @@ void install_filter(std::uint32_t high, std::uint32_t first, std::uint32_t last)
     refuse("this system does not allow seccomp filters");
 }
 
-/// Java before version 17 looks `clock_gettime` up in the C library itself, which would bypass our
-/// definition.
-void redirect_clock_symbol(const dl_phdr_info& object, const Elf64_Phdr& dynamic) {
+/// Calls `visit` with the C library's definitions of the symbol. `dlsym` is not part of older versions of it.
+template <class Visit>
+void for_each_definition(const dl_phdr_info& object, const Elf64_Phdr& dynamic, std::string_view name,
+                         Visit visit) {
   // NOLINTBEGIN(performance-no-int-to-ptr)
   std::array<Elf64_Addr, DT_NUM> tables{};
   for (auto* entry = reinterpret_cast<Elf64_Dyn*>(object.dlpi_addr + dynamic.p_vaddr);
@@ -73,15 +75,34 @@ void redirect_clock_symbol(const dl_phdr_info& object, const Elf64_Phdr& dynamic
   for (auto address = tables[DT_SYMTAB]; address + sizeof(Elf64_Sym) <= tables[DT_STRTAB];
        address += sizeof(Elf64_Sym)) {
     auto& symbol = *reinterpret_cast<Elf64_Sym*>(address);
-    if (symbol.st_shndx == SHN_UNDEF || symbol.st_name >= tables[DT_STRSZ] ||
-        reinterpret_cast<const char*>(tables[DT_STRTAB] + symbol.st_name) !=
-            std::string_view("clock_gettime"))
-      continue;
-    const auto page = (address + offsetof(Elf64_Sym, st_value)) & -getauxval(AT_PAGESZ);
-    if (kernel(SYS_mprotect, page, 1, PROT_READ | PROT_WRITE) == 0)
-      symbol.st_value = reinterpret_cast<Elf64_Addr>(clock_gettime) - object.dlpi_addr;
+    if (symbol.st_shndx != SHN_UNDEF && symbol.st_name < tables[DT_STRSZ] &&
+        reinterpret_cast<const char*>(tables[DT_STRTAB] + symbol.st_name) == name)
+      visit(symbol);
   }
   // NOLINTEND(performance-no-int-to-ptr)
+}
+
+/// Java before version 17 looks `clock_gettime` up in the C library itself, which would bypass our
+/// definition.
+void redirect_clock_symbol(const dl_phdr_info& object, const Elf64_Phdr& dynamic) {
+  for_each_definition(object, dynamic, "clock_gettime", [&](Elf64_Sym& symbol) {
+    const auto page = reinterpret_cast<Elf64_Addr>(&symbol.st_value) & -getauxval(AT_PAGESZ);
+    if (kernel(SYS_mprotect, page, 1, PROT_READ | PROT_WRITE) == 0)
+      symbol.st_value = reinterpret_cast<Elf64_Addr>(clock_gettime) - object.dlpi_addr;
+  });
+}
+
+decltype(&::getaddrinfo) original_getaddrinfo = nullptr;
+
+int find_getaddrinfo(dl_phdr_info* object, std::size_t, void*) {
+  for (const auto& segment : std::span(object->dlpi_phdr, object->dlpi_phnum))
+    if (segment.p_type == PT_DYNAMIC &&
+        std::string_view(object->dlpi_name).find("libc.so") != std::string_view::npos)
+      for_each_definition(*object, segment, "getaddrinfo", [&](const Elf64_Sym& symbol) {
+        original_getaddrinfo =
+            from_word<decltype(original_getaddrinfo)>(static_cast<long>(object->dlpi_addr + symbol.st_value));
+      });
+  return 0;
 }
 
 /// Traps the calls of the C library, which was three files before version 2.34, and those of a Go program.
@@ -168,6 +189,16 @@ initialize_indirectly(char** argv, char** environment);
 
 [[gnu::constructor]] static void on_load(int, char** argv, char** environment) {
   initialize_indirectly(argv, environment);
+}
+
+/// The course's starter code resolves `localhost` for every message, which would read three files each time.
+extern "C" [[gnu::visibility("default")]] int getaddrinfo(const char* name, const char* service,
+                                                          const addrinfo* hints, addrinfo** result) {
+  if (!original_getaddrinfo)
+    dl_iterate_phdr(find_getaddrinfo, nullptr);
+  const bool is_loopback = name && name == std::string_view("localhost") && hints &&
+                           hints->ai_family == AF_INET && hints->ai_flags == 0;
+  return original_getaddrinfo(is_loopback ? "127.0.0.1" : name, service, hints, result);
 }
 
 void trap_calls_from(std::uintptr_t start, std::size_t bytes) {

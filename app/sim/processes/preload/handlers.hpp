@@ -85,6 +85,10 @@ void on_thread_created(thread_slot& thread);
 /// can wake the monitor, so if it ran freely, a print would change the run.
 void hold_go_monitor();
 
+// helper.cpp
+/// Runs the static program of an `execve` in a child, without passing the turn. Returns its exit status.
+int run_static_helper(const system_call& call);
+
 // entry.cpp
 /// Intercepts the system calls that the code in this range of addresses makes.
 void trap_calls_from(std::uintptr_t start, std::size_t bytes);

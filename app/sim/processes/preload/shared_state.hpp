@@ -31,9 +31,10 @@ inline constexpr nanoseconds send_cost = 20 * microsecond;
 
 /// How the library gets hold of a program's system calls.
 enum class program_kind {
-  ordinary,   ///< it makes them through the C library
-  dynamic_go, ///< it also makes them itself
-  static_go,  ///< it cannot load the library, so the library loads it
+  ordinary,      ///< it makes them through the C library
+  dynamic_go,    ///< it also makes them itself
+  static_go,     ///< it cannot load the library, so the library loads it
+  static_helper, ///< it cannot load the library either, and may only read files and print
 };
 
 /// SplitMix64, whose whole state is one word.
@@ -64,6 +65,7 @@ enum class record_kind : std::uint16_t {
   standard_error,
   connected,
   executes,    ///< the path of a program that is about to start
+  no_helper,   ///< the path of a static program that has done more than a helper may
   unsupported, ///< the reason why the replica needs real time
 };
 /// Precedes `size` bytes in the outbox.

@@ -173,6 +173,12 @@ long examine_program(const char* path) {
   return 0;
 }
 
+long on_exit_process(const system_call& call) {
+  shared->exiting_process = self().process.real;
+  pass_turn_to_simulator(turn::await_exit);
+  return call.forward();
+}
+
 /// For a static Go program, this starts a shell only to get the library, which then loads the program.
 long on_execve(const system_call& call, const char* path, char* const* /*arguments*/,
                const char* const* environment) {
@@ -180,6 +186,8 @@ long on_execve(const system_call& call, const char* path, char* const* /*argumen
     return error;
   if (++shared->programs_started > max_programs_without_progress)
     refuse("it starts one program after another, which takes no virtual time");
+  if (shared->program == program_kind::static_helper)
+    return on_exit_process({SYS_exit_group, {run_static_helper(call)}, call.context});
   if (!keeps_library(environment))
     refuse("it starts a program without the environment variables LD_PRELOAD and TROUPE_VIRTUAL_TIME");
   signal_set all = 0;
@@ -190,12 +198,6 @@ long on_execve(const system_call& call, const char* path, char* const* /*argumen
   shared->is_loading = false;
   kernel(SYS_rt_sigprocmask, SIG_SETMASK, &all, nullptr, sizeof all);
   return error;
-}
-
-long on_exit_process(const system_call& call) {
-  shared->exiting_process = self().process.real;
-  pass_turn_to_simulator(turn::await_exit);
-  return call.forward();
 }
 
 long on_exit_thread(const system_call& call) {

@@ -1,0 +1,113 @@
+// The likely causes of failures, and what the findings claim.
+
+#include "test/testkit/diagnosis/written_run.hpp"
+
+namespace troupe::test::diagnosis_test {
+
+static std::string symptom_of(const written_run& run) {
+  const auto likely = run.analyze().likely;
+  return likely ? std::string(describe(likely->symptom.broken).name) : "";
+}
+
+TEST_CASE_FIXTURE(first_term, "causes: a wrong value is followed without a recognized protocol") {
+  is_recognized = false;
+  std::string expected, returned = "oldvalue";
+  SUBCASE("the old put arrives again") {
+    store(0, 1, {1, 2}, "newvalue");
+    offer(0, 1, 1, "oldvalue");
+    expected = "reordered-puts";
+  }
+  SUBCASE("the new put never arrives") {
+    store(0, 1, {2, 3}, "newvalue");
+    expected = "missing-put";
+  }
+  SUBCASE("the new put arrives") {
+    store(0, 1, {1, 2}, "newvalue");
+    expected = "unapplied-put";
+  }
+  SUBCASE("the new put gets no reply") {
+    put(0, returned = "newvalue");
+    replicate(0, 1, {1, 2}, "newvalue");
+    expected = "unanswered-put";
+  }
+  SUBCASE("nobody has put the value") {
+    returned = "eulavdlo";
+    expected = "unwritten-value";
+  }
+  SUBCASE("the entries are encoded, so nothing is known") {
+    put(0, "newvalue");
+    replicate(0, 1, {1, 2}, "might-be-any-encoded-entry");
+    acknowledge(0, "newvalue");
+  }
+  read(1, returned);
+  CHECK(symptom_of(*this) == expected);
+}
+
+TEST_CASE_FIXTURE(first_term, "causes: a violation that concerns the missed put is the first suspect") {
+  store(0, 1, {2}, "newvalue");
+  send(1, 3, "sound_out", 2);
+  ask(1);
+  send(1, 3, "other", 1); // so that it may be a proxy
+  answer(1, "oldvalue");
+  const auto result = analyze();
+  CHECK_FALSE(result.cause);
+  CHECK(result.likely.value().suspects.at(0) == diagnosis::rule::ack_before_majority);
+}
+
+TEST_CASE_FIXTURE(first_term, "causes: a reply to a rejected request is named") {
+  failure = course::failure_kind::protocol_error;
+  ask(1);
+  send(1, client, "redirect", R"("MID":"G")");
+  CHECK(symptom_of(*this).empty());
+  answer(1, "oldvalue");
+  CHECK(symptom_of(*this) == "second-reply");
+}
+
+TEST_CASE_FIXTURE(written_run, "causes: replicas that adopt terms do read their messages") {
+  failure = course::failure_kind::no_progress;
+  bool adopts = false;
+  SUBCASE("they do") { adopts = true; }
+  SUBCASE("they do not") {}
+  for (int round = 0; round < 40; ++round) {
+    send(round % 2, 1 - round % 2, "ask", adopts ? round : round / 2);
+    put(0, fmt::format("value{}", round));
+    wait(200ms);
+  }
+  CHECK(symptom_of(*this) == (adopts ? "elections-without-votes" : "answers-nothing"));
+}
+
+TEST_CASE_FIXTURE(first_term, "rules: a crash is not blamed on a message that may still have been unread") {
+  ask(1);
+  wait(100ms);
+  offer(0, 1, 1, "");
+  crash(1, {"KeyError: 'a'"});
+  CHECK(analyze().findings.at(0).summary == "0001 ended with KeyError: 'a'.");
+}
+
+TEST_CASE_FIXTURE(four_entries, "rules: a put has one position in a leader's log") {
+  std::string expected;
+  copy(0, 1, {1, 3}, {1, 4}, {"value5"});
+  copy(0, 1, {1}, {1, 5}, {"value6"});
+  SUBCASE("it is also sent for that of another, which does not put its receiver's log ahead") {
+    copy(0, 1, {2}, {1, 4}, {"value6"});
+    campaign(3, 2, {1, 5}, {2});
+    expected = "misplaced-entry";
+  }
+  SUBCASE("it is logged twice") { copy(0, 1, {1}, {1, 6}, {"value6"}); }
+  SUBCASE("it is repeated") { copy(0, 1, {3}, {1, 5}, {"value6"}); }
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(written_run, "rules: a finding counts entries as the replica does") {
+  index_offset = 1;
+  elect(0, 1, {1, 2});
+  for (int index = 0; index <= 5; ++index) {
+    put(0, fmt::format("value{}", index));
+    send(0, 1, "append", fmt::format(R"("term":1,"pi":{},"entries":[{{"v":"value{}"}}])", index - 1, index));
+  }
+  send(0, 2, "append", R"("term":1,"pi":4,"entries":[{"v":"value5"}])");
+  send(2, 0, "accepted", 1);
+  CHECK(analyze().findings.at(0).summary.starts_with("0002 accepted entries that follow entry 4 of term 1"));
+}
+
+} // namespace troupe::test::diagnosis_test
