@@ -290,9 +290,14 @@ TEST_CASE("a bad tier and a missed rate get their causes") {
 
 TEST_CASE("only the sender of appends is called a leader, whatever the field `leader` says") {
   const temp_directory dir;
-  const auto replica = link_replica(dir, "variant.py", "never-commits+names-itself+renamed");
-  const auto result = simulate(dir, {"--replica", replica, "simple-1", "--seed", "1"});
-  CHECK_MESSAGE(contains(result.out, "  Only 000"), result.out);
+  // One run does not show which of the renamed messages are appends.
+  for (const auto& [variant, words] :
+       {std::pair{"never-commits+names-itself", "  Only 000"},
+        {"never-commits+names-itself+renamed", "Replicas named themselves leader"}}) {
+    const auto result =
+        simulate(dir, {"--replica", link_replica(dir, "variant.py", variant), "simple-1", "--seed", "1"});
+    CHECK_MESSAGE(contains(result.out, words), result.out);
+  }
 }
 
 TEST_CASE("diagnose does not acquit a replica whose failures no rule explains") {

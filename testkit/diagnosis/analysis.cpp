@@ -25,7 +25,7 @@ std::string_view why_unknown(const checked_run& run, input needed) {
   case input::acks:
     return run.acks_show_consent() ? "" : "no reply tells an accepted append from a refused one";
   case input::values:
-    return run.shows_values ? "" : "the appends do not show the values of puts in plain text";
+    return run.shows_values ? "" : "the values of puts are missing from the appends, or encoded";
   case input::positions:
     return known.has(position::prev_index) ? ""
                                            : "no field of the appends behaves like an index (see --protocol)";

@@ -20,6 +20,8 @@ using experiment_list = std::vector<const experiment*>;
 
 /// The rest of a time limit is for the source lines and the pages.
 constexpr double share_of_runs = 0.9;
+/// The rest is for the runs that --only names.
+constexpr double share_of_recognition = 0.5;
 /// Further failures without a cause get no timeline, and no story.
 constexpr std::size_t max_stories = 3;
 
@@ -72,7 +74,9 @@ class diagnoser {
     if (find_transport()) {
       report_.command =
           fmt::format("troupe-sim diagnose{} --seed {}", replica_arguments(options_), report_.seed);
+      share_of_limit_ = options_.only.empty() ? share_of_runs : share_of_recognition;
       recognize();
+      share_of_limit_ = share_of_runs;
       play_rest();
     }
     if (has_skipped_)

@@ -252,9 +252,10 @@ std::vector<std::string> describe_milestones(const diagnosis_report& report) {
     return {};
   const bool is_deaf = std::ranges::any_of(
       report.findings, [](const auto& item) { return item.rule().id == diagnosis::rule::answers_nothing; });
+  const bool may_be_done = !report.protocol.is_recognized() && report.milestones.back().is_reached;
   return {fmt::format("What works: {}.", fmt::join(reached, ", ")),
           fmt::format("What is missing, or was not recognized: {}.", fmt::join(missing, ", ")),
-          fmt::format("Next: {}{}",
+          fmt::format("Next{}: {}{}", may_be_done ? ", unless it was only not recognized" : "",
                       is_deaf && reached.size() > 1 ? "Read your messages; see answers-nothing below. Then: "
                                                     : "",
                       std::ranges::find(report.milestones, false, &diagnosis::milestone::is_reached)->task)};

@@ -34,6 +34,12 @@ TEST_CASE_FIXTURE(first_term, "causes: a wrong value is followed without a recog
     returned = "eulavdlo";
     expected = "unwritten-value";
   }
+  SUBCASE("the put is acknowledged at once, and later messages hide what they have") {
+    put(0, "newvalue");
+    acknowledge(0, "newvalue");
+    replicate(0, 1, {1, 2}, "might-be-any-encoded-entry");
+    expected = "missing-put";
+  }
   SUBCASE("the entries are encoded, so nothing is known") {
     put(0, "newvalue");
     replicate(0, 1, {1, 2}, "might-be-any-encoded-entry");
@@ -52,6 +58,35 @@ TEST_CASE_FIXTURE(first_term, "causes: a violation that concerns the missed put 
   const auto result = analyze();
   CHECK_FALSE(result.cause);
   CHECK(result.likely.value().suspects.at(0) == diagnosis::rule::ack_before_majority);
+}
+
+TEST_CASE_FIXTURE(first_term, "causes: a no-op is no remedy for a put that the reader has long had") {
+  is_recognized = false;
+  store(0, 1, {1, 2}, "newvalue");
+  bool is_recent = true;
+  SUBCASE("the leader falls silent") {}
+  SUBCASE("the leader goes on") {
+    is_recent = false;
+    wait(2s);
+    put(0, "nextvalue");
+    offer(0, 1, 1, "nextvalue");
+  }
+  read(1, "oldvalue");
+  CHECK((analyze().likely.value().suspects.at(0) == diagnosis::rule::read_before_commit) == is_recent);
+}
+
+TEST_CASE_FIXTURE(first_term, "causes: the member `leader` shows an outage without a recognized protocol") {
+  is_recognized = false;
+  failure = course::failure_kind::no_progress;
+  bool leads = false;
+  SUBCASE("the leader stays") { leads = true; }
+  SUBCASE("it does not") {}
+  for (int round = 0; round < 40; ++round) {
+    send(0, 1, "beat", leads || round == 0 ? R"("leader":"0000")" : R"("leader":"FFFF")");
+    put(1, fmt::format("value{}", round));
+    wait(200ms);
+  }
+  CHECK(symptom_of(*this) == (leads ? "dropped-requests" : "no-leader"));
 }
 
 TEST_CASE_FIXTURE(first_term, "causes: a reply to a rejected request is named") {

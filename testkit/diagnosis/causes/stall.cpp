@@ -35,6 +35,36 @@ bool is_leaderless(const raft_run& run, instant time) {
   return run.known.has(role::vote_request);
 }
 
+/// Finds an outage without a recognized protocol, by the member `leader` that the course demands in messages.
+std::optional<likely_cause> explain_by_claims(const checked_run& run, const operation_list& stalled) {
+  std::set<instant> claims;
+  for (const auto& item : run.messages)
+    if (item.body->text("leader") == to_string(item.from))
+      claims.insert(item.sent);
+  auto waiting = stalled;
+  std::erase_if(waiting, [&](const operation* request) {
+    return claims.lower_bound(request->first_sent()) !=
+           claims.upper_bound(request->first_sent() + service_time);
+  });
+  if (claims.empty() || 2 * waiting.size() <= stalled.size())
+    return std::nullopt;
+  return likely_cause{
+      {.broken = rule::no_leader,
+       .replica = no_replica,
+       .summary = fmt::format("For {} of {} that waited, no replica called itself the leader within {}.",
+                              waiting.size(), count_of(stalled.size(), "request"), format_span(service_time)),
+       .evidence = {handling(waiting.front()->attempts.front().request, "gets one of them")},
+       .remedy = "Campaign at every random timeout, vote anew in each term and in every role, and send "
+                 "heartbeats as the winner."}};
+}
+
+/// Whether the receiver of a request has acknowledged a put that was sent after it.
+bool has_served_later_put(const raft_run& run, const message& request) {
+  return std::ranges::any_of(run.observed.puts, [&](const operation* put) {
+    return put->first_sent() > request.sent && put->ok() && put->ok()->from == request.to;
+  });
+}
+
 /// Whether the replica has sent appends or an `ok` around that time.
 bool acts_as_leader(const raft_run& run, replica_id replica, instant time) {
   if (run.known.has_term(role::append)) {
@@ -181,8 +211,15 @@ request_fate fate_of(const checked_run& run, const operation& request) {
   constexpr std::string_view answer_sooner =
       "Hold requests only briefly, because those of a killed replica are lost. Some always are.";
   const auto& last = request.attempts.back().request;
-  if (request.attempts.size() > 1 && run.end() - last.sent < 100ms)
+  if (request.attempts.size() > 1 && run.end() - last.sent < 100ms) {
+    const auto& rejected = request.attempts[request.attempts.size() - 2];
+    if (rejected.result == attempt::answer::fail && rejected.leader == rejected.reply.from)
+      return {
+          "still getting `fail` from a leader at the end",
+          "As the leader, serve or queue each request. A get of an unknown key gets `ok` and an empty value.",
+          rule::endless_retries};
     return {"still being retried at the end", describe(rule::endless_retries).remedy, rule::endless_retries};
+  }
   if (!run.observed.is_running(last.to, last.sent))
     return {"sent to a dead or paused replica", answer_sooner};
   if (!run.observed.is_running(last.to, last.sent + 100ms))
@@ -195,9 +232,13 @@ request_fate fate_of(const checked_run& run, const operation& request) {
   if (!acts_as_leader(run, last.to, last.arrival))
     return {"delivered, but neither answered nor redirected", describe(rule::dropped_requests).remedy,
             rule::dropped_requests};
+  if (has_served_later_put(run, last))
+    return {"passed over by a leader that answered later puts",
+            "As the leader, answer every get, and keep each request until you have answered it.",
+            rule::dropped_requests};
   return {"delivered to a leader, but not answered",
-          "As the leader, repeat an unacknowledged append, and go on to the requests that wait. Redirect "
-          "them when you step down.",
+          "Repeat an unacknowledged append, check that followers store what they accept, and go on to the "
+          "requests that wait. Redirect them when you step down.",
           rule::stuck_replication};
 }
 
@@ -209,6 +250,9 @@ std::optional<likely_cause> explain_stall(const checked_run& run, const operatio
                          no_replica,
                          "No replica answered any message, from a peer or from a client.",
                          {handling(stalled.front()->attempts.front().request, "gets a request")}}};
+  if (!run.known.has(role::vote_request))
+    if (auto cause = explain_by_claims(run, stalled))
+      return cause;
   operation_list leaderless, unanswered;
   for (const auto* request : stalled) {
     // A replica that blocks falls silent after the last request, which is no outage.

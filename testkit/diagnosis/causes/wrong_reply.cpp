@@ -38,7 +38,7 @@ class wrong_value {
     }
     if (newer)
       return explain_unapplied();
-    return is_shown() ? std::optional(explain_absence()) : std::nullopt;
+    return is_shown() || was_promised_early() ? std::optional(explain_absence()) : std::nullopt;
   }
 
  private:
@@ -60,6 +60,15 @@ class wrong_value {
   /// Whether any message between replicas shows the missed put.
   bool is_shown() const {
     return std::ranges::any_of(run_.messages, [&](const auto& item) { return item.body->carries(missed_); });
+  }
+
+  /// Whether the missed put got its `ok` before a majority had been heard from.
+  bool was_promised_early() const {
+    const auto& request = run_.observed.puts[missed_]->attempts.back().request;
+    std::set heard{promise_.from};
+    for (const auto* item : run_.arrived_between(promise_.from, request.arrival, promise_.sent))
+      heard.insert(item->from);
+    return heard.size() < run_.observed.majority();
   }
 
   /// The last message that brought the put to the reader, from a peer or its client. Replies may echo it.
@@ -108,6 +117,11 @@ class wrong_value {
     if (!reader && named != no_replica && named != answer_.from)
       return word(rule::missing_put, "which had not reached it, and it named another leader",
                   {rule::read_by_follower}, describe(rule::read_by_follower).remedy);
+    if (!is_shown() && was_promised_early())
+      return word(rule::missing_put,
+                  "which was acknowledged at once, and which no message between replicas shows",
+                  {rule::ack_before_majority},
+                  "Send each put to all followers, and answer it only when a majority has it.");
     const auto* writer = run_.leadership_of(promise_.from, promise_.sent);
     if (reader && writer && reader->term == writer->term)
       return word(rule::missing_put, "which another leader of the same term had acknowledged",
@@ -127,8 +141,8 @@ class wrong_value {
     return word(rule::missing_put, "which had never reached it", {rule::vote_for_stale_log});
   }
 
-  /// Whether the reader has only just taken over: it has answered no put, or its commit index is below the
-  /// missed one.
+  /// Whether the reader has only just taken over: its commit index is below the missed put, or it has
+  /// answered no put, and the old leader had no time to announce the commit.
   bool has_not_caught_up() const {
     const auto term = run_.tree.term_led_by(answer_.from, answer_.sent);
     const auto indexes = term ? run_.tree.indexes_of(missed_, *term) : std::vector<std::int64_t>();
@@ -136,6 +150,13 @@ class wrong_value {
       if (!indexes.empty() && item.from == answer_.from && item.term == term)
         if (const auto commit = item.read(position::commit_index); commit && *commit < indexes.front())
           return true;
+    constexpr duration time_to_announce = 1s;
+    if (std::ranges::any_of(
+            run_.arrived_between(answer_.from, promise_.sent, answer_.sent), [&](const auto* item) {
+              return item->from == promise_.from && item->sent > promise_.sent + time_to_announce &&
+                     !item->body->puts.empty();
+            }))
+      return false;
     return std::ranges::none_of(run_.observed.puts, [&](const operation* put) {
       return put->ok() && put->ok()->from == answer_.from && put->ok()->serial >= promise_.serial &&
              put->ok()->serial < answer_.serial;
@@ -146,7 +167,7 @@ class wrong_value {
     if (has_not_caught_up())
       return word(rule::unapplied_put, "which had reached it, but which it had not yet shown to be committed",
                   {rule::read_before_commit}, describe(rule::read_before_commit).remedy);
-    return word(rule::unapplied_put, "although that put had reached it, and it had answered puts since",
+    return word(rule::unapplied_put, "although that put had reached it in time to be applied",
                 {rule::misplaced_entry, rule::dropped_entry, rule::phantom_entry, rule::accepted_mismatch,
                  rule::kept_conflict, rule::unchecked_commit, rule::skipped_entry});
   }
