@@ -14,6 +14,19 @@ raft::configuration voters(std::size_t size) {
   return config;
 }
 
+raft::options server_like_options() {
+  return {.lease = 0ms,
+          .on_demand_lease = 60ms,
+          .promise_time = 75ms,
+          .max_timeout_scale = 16,
+          .failover_stagger = 5ms,
+          .stall_margin = 3s,
+          .max_commit_delay = 5s,
+          .replication = raft::replication_mode::all_followers,
+          .retry_min = 250ms,
+          .reliable_transport = true};
+}
+
 raft::entry_data make_put(const std::string& value, const std::string& client, std::size_t bytes) {
   client_request request{{client, value}, {"SET", "k", value}};
   const auto base_bytes = raft::encoded_bytes(encode_request(request)) + sizeof(std::uint32_t);
@@ -70,6 +83,7 @@ void core_cluster::restart(std::size_t node, bool wipe_disk) {
   replica.applied.clear();
   replica.applied_index = {};
   replica.replied_index = {};
+  replica.lease_until = {};
   replica.pending_reads.clear();
   replica.up = true;
   replica.deadline = replica.core->next_deadline();
@@ -89,19 +103,36 @@ instant core_cluster::due_at(std::size_t node) const {
   return {(local_time * 1'000 + duration(replica.clock_rate - 1)) / replica.clock_rate};
 }
 
+raft::forwarded_read core_cluster::forward_read(std::size_t node, std::uint64_t id) {
+  forwarded_reads_[id] = max_commit_;
+  return {id, id_of(node), core(node).term()};
+}
+
+/// Whether an append of this moment has left entries behind. With a reliable transport, they are due at once.
+static bool has_begun_catch_up(const raft::core& core, instant now) {
+  return core.as_leader() && std::ranges::any_of(core.as_leader()->followers, [&](const auto& peer) {
+           return peer.state != raft::progress_state::snapshot && peer.last_sent == now &&
+                  peer.next_transfer_at(core.settings()) <= now;
+         });
+}
+
 raft::effects core_cluster::step(std::size_t node, raft::input in) {
   auto& replica = replicas_.at(node);
   const auto now = clock_of(node);
-  if (const auto* request = std::get_if<raft::read_index>(&in))
+  if (const auto* request = std::get_if<raft::read_index>(&in)) {
     for (const auto id : request->ids)
       replica.pending_reads[id] = max_commit_;
+    for (const auto& read : request->forwarded)
+      replica.pending_reads[read.id] = forwarded_reads_.extract(read.id).mapped();
+  }
   if (const auto* renewal = std::get_if<raft::renew_lease>(&in))
     replica.pending_reads[renewal->id] = max_commit_;
   auto output = replica.core->step(now, std::move(in));
   const auto violation = checker_.observe(*replica.core, output);
   REQUIRE_MESSAGE(!violation, violation.value_or(""));
   const bool due = replica.core->role() != raft::role_kind::leader && replica.deadline <= now;
-  REQUIRE_MESSAGE((due || output.next_deadline > now), "the next deadline must be in the future");
+  REQUIRE_MESSAGE((due || output.next_deadline > now || has_begun_catch_up(*replica.core, now)),
+                  "the next deadline must be in the future");
   check_reads(node, output);
   check_replies(node, output);
   auto copy = output;
@@ -112,7 +143,13 @@ raft::effects core_cluster::step(std::size_t node, raft::input in) {
 /// Each read completes once, and sees all entries committed anywhere before it arrived.
 void core_cluster::check_reads(std::size_t node, const raft::effects& output) {
   auto& replica = replicas_[node];
+  if (output.lease_expired || output.soft_state)
+    replica.lease_until = {};
+  REQUIRE_MESSAGE((clock_of(node) >= replica.lease_until || replica.core->commit_index() >= max_commit_),
+                  "another leader has committed during a lease");
   for (const auto& ready : output.ready_reads) {
+    if (ready.until != never)
+      replica.lease_until = ready.until;
     const auto pending = replica.pending_reads.find(ready.id);
     REQUIRE_MESSAGE(pending != replica.pending_reads.end(), "read ", ready.id, " was answered twice");
     REQUIRE_MESSAGE(replica.core->commit_index() >= pending->second, "stale read: ", to_string(id_of(node)),
@@ -224,7 +261,7 @@ void core_cluster::persist(std::size_t node) {
     step(node, raft::stored{disk.entries.back()->index, disk.entries.back()->term, {}, received});
   else if (disk.snapshot)
     step(node, raft::stored{disk.snapshot->last_index, disk.snapshot->last_term, {}, received});
-  else if (received.data)
+  else
     step(node, raft::stored{{}, {}, {}, received});
 }
 
@@ -255,7 +292,8 @@ bool core_cluster::advance(instant limit) {
   for (std::size_t i = 0; i < size(); ++i)
     if (due_at(i) <= now_) {
       const auto output = step(i, raft::deadline_passed{});
-      REQUIRE_MESSAGE(output.next_deadline > clock_of(i), "the next deadline must be in the future");
+      REQUIRE_MESSAGE((output.next_deadline > clock_of(i) || has_begun_catch_up(core(i), clock_of(i))),
+                      "the next deadline must be in the future");
     }
   return true;
 }

@@ -27,6 +27,9 @@ inline replica_id id_of(std::size_t node) { return {static_cast<std::uint16_t>(n
 /// Voters 0 to size - 1.
 raft::configuration voters(std::size_t size);
 
+/// The mechanisms that the server turns on, with the default timeouts and sizes.
+raft::options server_like_options();
+
 /// `SET k value`, padded to an encoded size of `bytes`.
 raft::entry_data make_put(const std::string& value, const std::string& client = "c", std::size_t bytes = 100);
 
@@ -57,7 +60,8 @@ struct core_replica {
   log_index applied_index;
   /// The cluster's highest commit index at the arrival of each read, by read id.
   std::map<std::uint64_t, log_index> pending_reads;
-  /// The last index replied for since the last (re)start.
+  instant lease_until; ///< as its host knows it, on its own clock
+                       /// The last index replied for since the last (re)start.
   log_index replied_index;
 };
 
@@ -85,6 +89,8 @@ class core_cluster {
   /// Steps one replica, and queues its messages and writes. Checks the properties of figure 3, that reads are
   /// linearizable, that clients get replies, and that the next deadline is in the future.
   raft::effects step(std::size_t node, raft::input in);
+  /// Begins a read at a follower. The test passes the result to a leader, at any later time.
+  raft::forwarded_read forward_read(std::size_t node, std::uint64_t id);
   /// Completes the replica's pending writes.
   void persist(std::size_t node);
   void crash(std::size_t node);
@@ -131,6 +137,7 @@ class core_cluster {
   std::vector<core_replica> replicas_;
   raft::invariant_checker checker_;
   log_index max_commit_;
+  std::map<std::uint64_t, log_index> forwarded_reads_; ///< the highest commit index when each began
   instant now_;
 };
 

@@ -82,12 +82,21 @@ TEST_CASE("one slow follower keeps serving its clients") {
 }
 
 TEST_CASE("the cluster stays available when round trips exceed the election timeout") {
-  timeout_fixture cluster(
-      {.seed = 2}); // with about 3 % of the seeds, a run of long delays causes an election
-  cluster.network().set_quality({.delay = 0s, .jitter = 1s});
-  cluster.crash(cluster.elect());
-  cluster.run_for(60s);
-  cluster.check_stable_service();
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    CAPTURE(seed);
+    timeout_fixture cluster({.seed = seed});
+    cluster.network().set_quality({.delay = 0s, .jitter = 1s});
+    cluster.crash(cluster.elect());
+    cluster.run_for(60s);
+    const auto elections = cluster.election_count();
+    for (int count = 1; count <= 10; ++count, cluster.run_for(5s)) {
+      const auto nodes = cluster.running_nodes();
+      const auto value = std::to_string(count);
+      CHECK(cluster.call(nodes.at(count % 2 == 0 ? 0 : 1), "INCR n") == ':' + value + "\r\n");
+      CHECK(cluster.call(nodes.at(count % 2 == 0 ? 1 : 0), "GET n").ends_with('\n' + value + "\r\n"));
+    }
+    CHECK(cluster.election_count() <= elections + 2); // a run of long delays can cause one
+  }
 }
 
 TEST_CASE("leadership is transferred under load on slow disks") {

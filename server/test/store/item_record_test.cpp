@@ -228,10 +228,19 @@ TEST_CASE("no size of a key or a string counts more after the version has risen"
 TEST_CASE("the accounted size of a record is its real size") {
   for (std::size_t key_size = 0; key_size < 290; ++key_size) {
     const std::string key(key_size, 'k');
-    const auto before = store::counted_heap::bytes();
-    const store::item_record record(key, {store::hash()});
-    const auto allocated = store::counted_heap::bytes() - before;
-    REQUIRE(allocated <= static_cast<std::int64_t>(record.heap_bytes() + store::value_bytes(record->value)));
+    store::item data{store::hash()};
+    auto take_allocated = [last = store::counted_heap::bytes()]() mutable {
+      const auto now = store::counted_heap::bytes();
+      return static_cast<std::size_t>(now - std::exchange(last, now));
+    };
+    const store::item_record record(key, std::move(data));
+    const auto allocated = take_allocated();
+    // A record requests its whole size class. A key that lies outside of it is rounded up by the allocator.
+    const store::compact_string long_key(key);
+    const auto key_bytes = take_allocated();
+    const auto rounding = store::allocation_size(key_bytes) - key_bytes;
+    CAPTURE(key_size);
+    REQUIRE((record.heap_bytes() == allocated || record.heap_bytes() == allocated + rounding));
   }
 }
 #endif

@@ -165,4 +165,29 @@ TEST_CASE("an on-demand lease must be shorter than the promise, and excludes a p
 
 TEST_SUITE_END();
 
+TEST_CASE("a promise confirms no read that began after its request") {
+  core_fixture node(3, on_demand_options());
+  node.become_leader();
+  node.step(raft::apply_progress{{}, {}, voters(3).voters});
+  node.step(raft::read_index{{1}}); // its round is open, so the next two reads start none
+  node.step(raft::renew_lease{2});
+  const auto request = node.only_sent<lease_request>(1);
+  CHECK(node.sent() == 2);
+  node.step(raft::read_index{{3}});
+  const auto ready = node.receive(1, lease_promise{request.term, request.sequence}).ready_reads;
+  REQUIRE(ready.size() == 2);
+  CHECK(ready[0].until == never); // only the renewal gets the lease
+  CHECK(ready[1].until == node.now() + 60ms);
+}
+
+TEST_CASE("a replica that keeps no promises makes none, and asks for none") {
+  core_fixture node;
+  node.receive(1, make_append(1, 1, {}, 0));
+  node.receive(1, lease_request{{1}, {2}});
+  CHECK(node.sent() == 0);
+  node.become_leader();
+  node.step(raft::renew_lease{1});
+  CHECK(node.sent<lease_request>(1).empty());
+}
+
 } // namespace troupe::test::lease_test

@@ -1,6 +1,7 @@
 // Randomized simulation of Raft cores under message loss, duplication, delay and reordering, crashes, pauses,
 // disk stalls, clock drift and membership changes. Every step checks the properties of figure 3, that no read
-// is stale, and that every commit gets a reply. After healing, all entries must commit.
+// is stale, and that every commit gets a reply. After healing, all entries must commit. Every seed also runs
+// with the options of the server, and with what its host reports.
 //
 // TROUPE_SEEDS: number of seeds (default 120). TROUPE_SEED: first seed. TROUPE_SIZE: only this cluster size.
 
@@ -28,12 +29,13 @@ struct totals {
   std::size_t reads = 0;
   std::size_t changes = 0;
   std::size_t replies = 0;
+  std::size_t late_messages = 0; ///< by two terms or more
 };
 
 class fault_simulation {
  public:
-  fault_simulation(std::uint64_t seed, std::size_t size)
-      : rng_(seed ^ 0x5701), cluster_(size, random_options(), seed), size_(size),
+  fault_simulation(std::uint64_t seed, std::size_t size, bool is_server)
+      : rng_(seed ^ 0x5701), is_server_(is_server), cluster_(size, random_options(), seed), size_(size),
         loss_rate_(with_probability(0.5) ? 0.0 : 0.2), changes_membership_(with_probability(0.5)) {
     for (std::size_t i = 0; i < size; ++i) {
       // The drift that the lease tolerates: 900 ms on any clock must end before 1000 ms on any other.
@@ -42,6 +44,8 @@ class fault_simulation {
       cluster_.restart(i);
     }
     cluster_.should_drop = [this](const auto& message) {
+      if (with_probability(0.01) || std::holds_alternative<timeout_now>(message.message))
+        late_copies_.push_back(message);
       return with_probability(loss_rate_) || cut_links_.contains({message.from, message.to});
     };
     cluster_.should_duplicate = [this](const auto&) { return with_probability(0.1); };
@@ -55,6 +59,9 @@ class fault_simulation {
     for (int i = 0; i < rounds; ++i) {
       cluster_.run_for(duration(rng_() % 200'000'000));
       inject_faults();
+      deliver_late_copy();
+      if (is_server_)
+        act_as_host(rng_() % size_);
       for (std::size_t node = 0; node < size_; ++node)
         if (cluster_[node].up && !cluster_[node].paused &&
             cluster_.core(node).role() == raft::role_kind::leader)
@@ -69,9 +76,11 @@ class fault_simulation {
     for (std::size_t i = 0; i < size_; ++i) {
       cluster_[i].stalled = cluster_[i].paused = false;
       cluster_[i].up ? cluster_.persist(i) : cluster_.restart(i);
+      if (is_server_) // fit, and never late with its next report
+        cluster_.step(i, raft::apply_progress{cluster_[i].applied_index, 1h, voters(size_).voters});
     }
     // A replica that missed its removal may briefly remain a stale leader.
-    cluster_.run_for(3s);
+    cluster_.run_for(3s * cluster_.core(0).settings().max_timeout_scale);
     const auto leader = cluster_.elect();
     cluster_.step(leader, raft::propose{{make_put("the last one")}});
     const auto has_converged = [&] {
@@ -98,6 +107,7 @@ class fault_simulation {
     stats.committed += cluster_.checker().committed().size();
     stats.terms += cluster_.checker().leaders().size();
     stats.changes += changes_;
+    stats.late_messages += late_messages_;
     for (std::size_t i = 0; i < size_; ++i) {
       stats.reads += cluster_[i].reads.size();
       stats.replies += cluster_[i].replied.size();
@@ -110,9 +120,9 @@ class fault_simulation {
   }
 
   raft::options random_options() {
-    raft::options opts;
+    auto opts = is_server_ ? server_like_options() : raft::options();
     opts.max_inflight_messages = with_probability(0.5) ? 8 : 2;
-    opts.lease = with_probability(0.3) ? 0ms : 900ms;
+    opts.lease = with_probability(0.3) || is_server_ ? 0ms : 900ms;
     opts.commit_notice_delay = with_probability(0.3) ? 0ms : 80ms;
     if (with_probability(0.5))
       opts.max_append_bytes = 1'024;
@@ -138,14 +148,41 @@ class fault_simulation {
       cut_links_.clear();
   }
 
+  void deliver_late_copy() {
+    if (late_copies_.empty())
+      return;
+    auto copy = late_copies_[rng_() % late_copies_.size()];
+    const auto term = std::visit([](const auto& message) { return message.term; }, copy.message);
+    late_messages_ += cluster_.core(copy.to.value).term() > term + 1 ? 1 : 0;
+    cluster_.network.push_back(std::move(copy));
+  }
+
+  /// Reports a replica's progress, fitness and connections, and begins a read there.
+  void act_as_host(std::size_t node) {
+    if (!cluster_[node].up || cluster_[node].paused)
+      return;
+    const auto peer = id_of(rng_() % size_);
+    const bool is_unfit = with_probability(0.2);
+    cluster_.step(node, raft::apply_progress{cluster_[node].applied_index,
+                                             1s,
+                                             voters(size_).voters,
+                                             {is_unfit, is_unfit && with_probability(0.2), {peer}}});
+    if (peer != id_of(node) && (!cluster_[peer.value].up || with_probability(0.1)))
+      cluster_.step(node, raft::connection_closed{peer});
+    forwarded_.push_back(cluster_.forward_read(node, ++last_read_id_));
+  }
+
   void run_workload(std::size_t leader) {
     cluster_.step(leader, raft::propose{{make_put(fmt::format("v{}", ++proposed_))}});
     if (with_probability(0.1)) // switches between the two kinds of ReadIndex round
       cluster_.step(leader, raft::apply_progress{{}, {}, voters(with_probability(0.7) ? size_ : 1).voters});
-    cluster_.step(leader, raft::read_index{{++last_read_id_}});
+    cluster_.step(leader, raft::read_index{{++last_read_id_}, std::exchange(forwarded_, {})});
+    if (is_server_ && with_probability(0.5))
+      cluster_.step(leader, raft::renew_lease{++last_read_id_});
     if (with_probability(0.05)) // a burst that takes several appends
       for (int i = 0; i < 40; ++i)
-        cluster_.step(leader, raft::propose{{make_put(fmt::format("v{}", ++proposed_))}});
+        cluster_.step(leader, raft::propose{{make_put(fmt::format("v{}", ++proposed_), "c",
+                                                      is_server_ ? 1'000 : 100)}});
     if (with_probability(0.02))
       cluster_.step(leader, raft::transfer_leadership{id_of(rng_() % size_)});
     const auto& core = cluster_.core(leader);
@@ -175,7 +212,11 @@ class fault_simulation {
   }
 
   std::mt19937_64 rng_;
+  bool is_server_;
   core_cluster cluster_;
+  std::vector<core_cluster::in_flight> late_copies_;
+  std::vector<raft::forwarded_read> forwarded_;
+  std::size_t late_messages_ = 0;
   std::size_t size_;
   double loss_rate_;
   bool changes_membership_;
@@ -185,11 +226,9 @@ class fault_simulation {
   std::size_t changes_ = 0;
 };
 
-} // namespace
-
-TEST_CASE("replicas stay consistent under random faults and recover after healing") {
+void run_seeds(bool is_server) {
   const auto first = from_environment("TROUPE_SEED", 1);
-  const auto seeds = from_environment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") ? 1 : 120);
+  const auto seeds = from_environment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") ? 1 : is_server ? 24 : 120);
   const auto only_size = from_environment("TROUPE_SIZE", 0);
   const auto* options = doctest::getContextOptions();
   totals stats;
@@ -201,7 +240,7 @@ TEST_CASE("replicas stay consistent under random faults and recover after healin
       const auto replay = fmt::format("TROUPE_SEED={} TROUPE_SIZE={} {} -tc=\"{}\"", seed, size,
                                       options->binary_name.c_str(), current_test_filter());
       INFO("replay: ", replay);
-      fault_simulation simulation(seed, size);
+      fault_simulation simulation(seed, size, is_server);
       simulation.run_with_faults(400);
       simulation.heal_and_check();
       simulation.add_to(stats);
@@ -215,6 +254,14 @@ TEST_CASE("replicas stay consistent under random faults and recover after healin
   CHECK(stats.reads > 150 * seeds);
   CHECK(stats.terms > 15 * seeds);
   CHECK(stats.changes > seeds);
+  CHECK(stats.late_messages > 50 * seeds);
+}
+
+} // namespace
+
+TEST_CASE("replicas stay consistent under random faults and recover after healing") { run_seeds(false); }
+TEST_CASE("replicas with the server's options stay consistent under random faults, and recover") {
+  run_seeds(true);
 }
 
 } // namespace troupe::test::random_cluster_test

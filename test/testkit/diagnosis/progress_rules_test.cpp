@@ -5,23 +5,6 @@
 
 namespace troupe::test::diagnosis_test {
 
-namespace {
-
-struct short_timeouts : four_entries {
-  short_timeouts() { timers = {300ms, 600ms}; }
-
-  /// Sends heartbeats for some tenths of a second.
-  void beat(int leader, int term, peers followers, int count) {
-    for (int round = 0; round < count; ++round) {
-      wait(100ms);
-      for (const int follower : followers)
-        append(leader, term, follower, {1, 4}, {});
-    }
-  }
-};
-
-} // namespace
-
 TEST_CASE_FIXTURE(short_timeouts, "rules: a replica without a leader campaigns") {
   std::string expected;
   SUBCASE("old heartbeats keep it from that") {

@@ -11,6 +11,8 @@
 namespace troupe::test::diagnosis_test {
 
 using namespace std::chrono_literals;
+using diagnosis::rule;
+using process = diagnosis::process_event::kind;
 using peers = std::initializer_list<int>;
 
 /// Five replicas. A message takes 0.1 ms, and the next one is sent when it has arrived.
@@ -34,13 +36,16 @@ class written_run {
   }
   void wait(duration time = 1s) { now_ = now_ + time; }
   /// Keeps the last message from arriving.
-  void lose() {
+  void lose(std::string_view outcome = "lost") {
     messages_.back().arrival = never;
-    messages_.back().outcome = "lost";
+    messages_.back().outcome = outcome;
   }
-  void restart(std::uint16_t replica) {
-    events_.push_back({diagnosis::process_event::kind::start, {replica}, now_});
+  /// Delays the last message.
+  void hold_up(duration time) { messages_.back().arrival = messages_.back().arrival + time; }
+  void note(process what, int replica) {
+    events_.push_back({what, {static_cast<std::uint16_t>(replica)}, now_});
   }
+  void restart(int replica) { note(process::start, replica); }
   void crash(std::uint16_t replica, std::vector<std::string> output) {
     crashes_.push_back({{replica}, now_, "exited with status 1", std::move(output)});
   }
@@ -83,10 +88,10 @@ class written_run {
     answer(replica, value);
   }
   /// The replica rejects a get many times, and the client retries at once.
-  void reject_in_loop(int replica, std::string_view type) {
+  void reject_in_loop(int replica, std::string_view type, std::string_view leader = "FFFF") {
     for (int attempt = 0; attempt < 12; ++attempt) {
       ask(replica);
-      send(replica, client, type, R"("MID":"G","leader":"FFFF")");
+      send(replica, client, type, fmt::format(R"("MID":"G","leader":"{}")", leader));
       now_ = messages_.back().sent;
     }
   }
@@ -102,8 +107,10 @@ class written_run {
       "vote_request": [{"type": "ask", "term": "term", "last_index": "li", "last_term": "lt"}],
       "pre_vote_request": [{"type": "sound_out", "term": "term"}], "vote": [{"type": "vote", "term": "term"}],
       "append": [{"type": "append", "term": "term", "entries": "entries",
-                  "prev_index": "pi", "prev_term": "pt", "commit_index": "c"}],
-      "append_ack": [{"type": "accepted", "term": "term", "match_index": "m"}],
+                  "prev_index": "pi", "prev_term": "pt", "commit_index": "c"},
+                 {"type": "sync", "term": "term", "entries": "entries"}],
+      "append_ack": [{"type": "accepted", "term": "term", "match_index": "m"},
+                     {"type": "reply", "term": "term", "where": {"success": "true"}}],
       "append_refusal": [{"type": "refused", "term": "term"}]})",
                                               "test");
     protocol.patterns[diagnosis::role::append][0].positions[diagnosis::position::prev_index].offset =
@@ -127,6 +134,13 @@ class written_run {
     return text;
   }
 
+  bool is_accused_of(rule which) const {
+    course::scenario scenario;
+    scenario.requests = requests;
+    return analyze(scenario).find(which) != nullptr;
+  }
+
+  std::size_t requests = 0; ///< of the scenario's steady load
   bool is_recognized = true;
   int index_offset = 0; ///< of the previous index
   diagnosis::timers timers{150ms, 6s};
@@ -154,18 +168,11 @@ struct at {
   int index;
 };
 
-/// A run whose messages have positions. 0000 leads term 1, and all have its four entries, up to "oldvalue".
-struct four_entries : written_run {
+/// A run whose messages have positions. 0000 leads term 1.
+struct no_entries : written_run {
   using values = std::vector<std::string>;
 
-  four_entries() {
-    campaign(0, 1, {0, 0}, {1, 2, 3, 4});
-    for (int index = 0; const auto* value : {"value1", "value2", "value3", "oldvalue"}) {
-      copy(0, 1, {1, 2, 3, 4}, {1, index++}, {value});
-      acknowledge(0, value);
-    }
-  }
-
+  no_entries() { campaign(0, 1, {0, 0}, {1, 2, 3, 4}); }
   void request(int candidate, int term, at last, int voter, std::string_view type = "ask") {
     send(candidate, voter, type, fmt::format(R"("term":{},"lt":{},"li":{})", term, last.term, last.index));
   }
@@ -208,6 +215,29 @@ struct four_entries : written_run {
   }
 
   std::set<std::string> known;
+};
+
+/// All have four entries, up to "oldvalue".
+struct four_entries : no_entries {
+  four_entries() {
+    for (int index = 0; const auto* value : {"value1", "value2", "value3", "oldvalue"}) {
+      copy(0, 1, {1, 2, 3, 4}, {1, index++}, {value});
+      acknowledge(0, value);
+    }
+  }
+};
+
+struct short_timeouts : four_entries {
+  short_timeouts() { timers = {300ms, 600ms}; }
+
+  /// Sends heartbeats for some tenths of a second.
+  void beat(int leader, int term, peers followers, int count) {
+    for (int round = 0; round < count; ++round) {
+      wait(100ms);
+      for (const int follower : followers)
+        append(leader, term, follower, {1, 4}, {});
+    }
+  }
 };
 
 } // namespace troupe::test::diagnosis_test
