@@ -75,7 +75,7 @@ def build(sources, test_files, directory, jobs):
             text = text.replace(str(ROOT / file), str(directory / file))
         (unit := directory / f"unit{number}.cpp").write_text(SWITCH % (len(mutants) + 1) + text)
         objects.append(shlex.quote(f"{unit}.o"))
-        run_tool(f"$(command -v ccache) {command.partition(' -o ')[0]} -O1 -w -o {objects[-1]} -c {shlex.quote(str(unit))}")
+        run_tool(f"$(command -v ccache) {command.partition(' -o ')[0]} -O1 -w -D_GLIBCXX_ASSERTIONS -o {objects[-1]} -c {shlex.quote(str(unit))}")
     link = next(step for step in run_tool(f"ninja -t commands -s bin/{program}").split("&&") if f"-o bin/{program}" in step)
     compiler, arguments = link.split(maxsplit=1)  # the first definition of a symbol counts, and the last -o
     run_tool(f"{compiler} {' '.join(objects)} {arguments} -Wl,--allow-multiple-definition -o {shlex.quote(str(directory / 'tests'))}")
@@ -88,10 +88,14 @@ class Runner:
 
     def run(self, mutant, option, cpu_seconds=600):
         environment = {"TROUPE_SEEDS": "4", "RC_PARAMS": "seed=1 noshrink=1", **os.environ, "TROUPE_MUTANT": str(mutant)}
-        return subprocess.run(["timeout", "-sKILL", str(30 * cpu_seconds), "prlimit", f"--cpu={cpu_seconds}", f"--data={1 << 30}", "--core=1",
+        done = subprocess.run(["timeout", "-sKILL", str(30 * cpu_seconds), "prlimit", f"--cpu={cpu_seconds}", f"--data={1 << 30}", "--core=1",
                                *self.command, option], env=environment, capture_output=True, errors="replace", check=False)
+        return give_up(f"cannot run the tests: {done.stderr}") if done.returncode in (125, 126, 127) else done
 
     def list_tests(self):
+        """They must pass in one process, or a dependence on their order would seem to kill mutants."""
+        if (done := self.run(-1, "--quiet")).returncode != 0:
+            give_up(f"the tests fail without a mutant\n{done.stderr[-1000:]}")
         return re.split(r"^=+\n", self.run(-1, "--list-test-cases").stdout, flags=re.M)[1].splitlines()
 
     def measure(self, name):

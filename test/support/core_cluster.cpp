@@ -145,8 +145,10 @@ void core_cluster::check_reads(std::size_t node, const raft::effects& output) {
   auto& replica = replicas_[node];
   if (output.lease_expired || output.soft_state)
     replica.lease_until = {};
-  REQUIRE_MESSAGE((clock_of(node) >= replica.lease_until || replica.core->commit_index() >= max_commit_),
-                  "another leader has committed during a lease");
+  for (std::size_t other = 0; other < size() && !output.committed.empty(); ++other)
+    if (replicas_[other].up && clock_of(other) < replicas_[other].lease_until)
+      REQUIRE_MESSAGE(core(other).commit_index() >= replica.core->commit_index(),
+                      "another leader has committed during a lease");
   for (const auto& ready : output.ready_reads) {
     if (ready.until != never)
       replica.lease_until = ready.until;

@@ -60,8 +60,9 @@ struct core_replica {
   log_index applied_index;
   /// The cluster's highest commit index at the arrival of each read, by read id.
   std::map<std::uint64_t, log_index> pending_reads;
-  instant lease_until; ///< as its host knows it, on its own clock
-                       /// The last index replied for since the last (re)start.
+  /// As its host knows it, on its own clock.
+  instant lease_until;
+  /// The last index replied for since the last (re)start.
   log_index replied_index;
 };
 

@@ -40,11 +40,19 @@ TEST_CASE("the other tools name the command of troupe-server-tools that takes th
 
 TEST_CASE("the trace of a correct run with refused writes or a rejoin is linearizable") {
   const temp_directory dir;
-  for (const auto* const seed : {"1", "3", "4"}) {
-    run_process(
-        dir, {TROUPE_SERVER_TOOLS, "chaos", "--seed", seed, "--runs", "1", "--for", "0.5", "--trace", "t"});
+  bool has_refusal = false, has_rejoin = false;
+  for (int seed = 1; seed <= 4 || !has_refusal || !has_rejoin; ++seed) {
+    REQUIRE_MESSAGE(seed <= 50, "the situations have not arisen");
+    const auto run = run_process(dir, {TROUPE_SERVER_TOOLS, "chaos", "--seed", std::to_string(seed), "--runs",
+                                       "1", "--for", "0.5", "--trace", "t"});
+    REQUIRE_MESSAGE(run.status == 0, run.out);
     const auto result = run_process(dir, {TROUPE_SERVER_TOOLS, "trace", "t"});
     CHECK_MESSAGE(result.status == 0, result.out);
+    const auto shows = [&](const char* text) {
+      return run_process(dir, {"/bin/grep", "-q", text, "t"}).status == 0;
+    };
+    has_refusal |= shows("OOM");
+    has_rejoin |= shows("rejoin_result");
   }
 }
 

@@ -75,4 +75,10 @@ TEST_CASE("conditions: a member that the data has outgrown stops no growth, and 
   }
 }
 
+TEST_CASE("conditions: a client that is not served learns why") {
+  CHECK(member_condition(halted).error().starts_with("OOM"));
+  CHECK(member_condition(loading).error().starts_with("LOADING"));
+  CHECK(member_condition(lagging).error().empty());
+}
+
 } // namespace troupe::test::member_condition_test

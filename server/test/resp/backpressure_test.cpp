@@ -84,7 +84,7 @@ struct budget_fixture : node_fixture {
 
 TEST_SUITE_BEGIN("redis: backpressure");
 
-TEST_CASE("what a client makes a node keep is counted as its memory") {
+TEST_CASE("a client makes a node keep little more than is counted as its memory") {
   constexpr int count = 5'000;
   const std::map<std::string, std::string> inputs{
       {"half a command", wide_command({"DEL"}, 10 * count).substr(0, 400'000)},

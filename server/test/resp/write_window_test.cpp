@@ -118,4 +118,21 @@ TEST_CASE_FIXTURE(window_fixture, "write window: it is held up only if clients w
   CHECK(demand() == window_demand::none);
 }
 
+TEST_CASE_FIXTURE(window_fixture,
+                  "write window: clients that share an entry are released separately, and woken once") {
+  count({second, 1}, 200);
+  count({third, 1}, 100);
+  fill(loader);
+  CHECK_FALSE(admit(second, 200));
+  CHECK_FALSE(admit(second, 200));
+  reply(second, 1, 10);
+  reply(third, 1, 10);
+  on_progress({{10}});
+  CHECK(fits_allowance(third, 100));
+  count({third, 2}, 1); // below the size again, but it opens only at half of it
+  CHECK(take_waiting() == std::vector{second, loader});
+  CHECK(take_waiting().empty());
+  CHECK_FALSE(admit(loader, 200));
+}
+
 } // namespace troupe::test::write_window_test

@@ -118,4 +118,36 @@ TEST_CASE_FIXTURE(tracker_fixture, "pace: what is on its way to a distant member
   CHECK(paced() == 100);
 }
 
+TEST_CASE_FIXTURE(tracker_fixture, "pace: a removed member is not awaited, even if its report arrives late") {
+  set_members({{self, always}, {fast, always}});
+  on_round_trip(slow, 1ms, now);
+  run(10ms, true);
+  CHECK(paced() == 100);
+}
+
+TEST_CASE_FIXTURE(tracker_fixture, "pace: the slowest member sets it, in any order") {
+  reports[fast].applied = {40};
+  run(10ms, false);
+  CHECK(paced() == 40);
+  CHECK(slowest() == fast);
+  reports[fast].applied = reports[slow].applied = {200};
+  run(10ms, false);
+  CHECK(slowest() == self);
+  on_applied({150}, now);
+  on_applied({160}, now); // in the same millisecond
+  on_report(self, {{160}}, now);
+  update(now);
+  CHECK(paced() == 160);
+}
+
+TEST_CASE_FIXTURE(tracker_fixture, "pace: a member that is away does not shield a slow one") {
+  set_members({{self, always}, {fast, replication::pace_tracker::pace_rule::never}, {slow, always}});
+  reports[fast].applied = {10};
+  run(1s, true);
+  CHECK(paced() == 100);
+  CHECK(slowest() == self);
+  CHECK(is_too_slow(slow));
+  CHECK_FALSE(is_too_slow(fast));
+}
+
 } // namespace troupe::test::pace_tracker_test

@@ -11,7 +11,65 @@ static raft::entry_ptr configuration_entry(std::uint64_t index, raft::configurat
   return std::make_shared<raft::entry>(raft::entry{{1}, {index}, std::move(config)});
 }
 
+// ---- settings and limits
+
+TEST_CASE("a lease that could outlast the followers' patience is refused") {
+  auto opts = server_like_options();
+  CHECK_NOTHROW(core_fixture(3, opts));
+  SUBCASE("a permanent one") { opts = {.lease = raft::options().election_timeout_min}; }
+  SUBCASE("one on demand") { opts.on_demand_lease = opts.promise_time; }
+  CHECK_THROWS(core_fixture(3, opts));
+}
+
+TEST_CASE("an entry may be larger than an append, and entries for the time take no room from it") {
+  auto opts = server_like_options();
+  opts.max_append_bytes = 1'024;
+  opts.max_entry_bytes = 10'000;
+  core_fixture node(3, opts);
+  node.become_leader();
+  node.step(raft::advance_time{});
+  node.accept({1, 2});
+  CHECK(node->as_leader()->uncommitted_bytes == 0);
+  CHECK(node.propose("a", 5'000).outcomes.at(0).reason == raft::reject_reason::none);
+}
+
+TEST_CASE("the bytes in flight to a follower are limited") {
+  auto opts = server_like_options();
+  opts.max_append_bytes = opts.max_inflight_bytes = 1'024;
+  core_fixture node(3, opts);
+  node.become_leader();
+  for (int i = 0; i < 3; ++i)
+    node.propose("a", 600);
+  CHECK(node.sent() == 0);
+}
+
+TEST_CASE("compacted entries are freed while the log grows") {
+  core_fixture node(1);
+  node.time_out();
+  std::vector<std::weak_ptr<const raft::entry>> old(20'000);
+  for (auto& entry : old)
+    entry = node.propose("a").write.entries.at(0);
+  node.step(raft::compact{node->commit_index(), raft::make_snapshot_data("s")});
+  for (std::size_t i = 0; i <= old.size(); ++i)
+    node.propose("b");
+  CHECK(std::ranges::all_of(old, [](const auto& entry) { return entry.expired(); }));
+}
+
 // ---- elections
+
+TEST_CASE("a late vote cannot commit the winner's own entries") {
+  core_fixture node;
+  node.campaign();
+  node.receive(1, vote_reply{{1}, true, {}});
+  node.receive(2, vote_reply{{1}, true, {1}});
+  CHECK(node->commit_index() == log_index{});
+}
+
+TEST_CASE("without a stagger, a closed connection starts no election") {
+  core_fixture node(3, {.lease = 0s});
+  node.receive(1, make_append(1, 1, {}, 0));
+  CHECK(node.step(raft::connection_closed{id_of(1)}).next_deadline >= node.now() + 1s);
+}
 
 TEST_CASE("a sole voter leads at once only if no former leader can hold a lease") {
   raft::stored_state disk{{{1}, id_of(0)}, nullptr, {configuration_entry(1, voters(1))}, {1}};
@@ -249,6 +307,25 @@ TEST_CASE("log time does not fall behind that of an installed snapshot") {
   node.receive(1, make_chunk(1, 1, {9, 1}, 0, "s", true));
   node.become_leader();
   CHECK(node.propose("a").write.entries.at(0)->time >= late_reader().time());
+}
+
+TEST_CASE("a lost chunk is sent again, although a late acknowledgement has passed the compacted entries") {
+  auto opts = server_like_options();
+  opts.max_inflight_messages = 2;
+  opts.reliable_transport = false;
+  core_fixture node(3, opts);
+  node.become_leader();
+  for (int i = 0; i < 5; ++i) {
+    node.propose("a");
+    node.accept({1});
+  }
+  node.step(raft::compact{{6}, raft::make_snapshot_data("data")});
+  node.accept({2});
+  REQUIRE(node.progress_of(2).state == raft::progress_state::snapshot);
+  node.receive(2, append_accepted{{1}, node.progress_of(2).first_sequence, {6}});
+  node.advance(900ms);
+  node.step(raft::deadline_passed{});
+  CHECK_FALSE(node.sent<snapshot_chunk>(2).empty());
 }
 
 TEST_CASE("a snapshot in transit survives a commit below it, and may end with an empty chunk") {

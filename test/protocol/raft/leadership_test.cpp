@@ -146,6 +146,29 @@ TEST_CASE_FIXTURE(slow_leader, "backlog: a deposed leader gives it up only if it
   CHECK(effects.stall.has_value() == is_abandoned);
 }
 
+TEST_CASE_FIXTURE(slow_leader, "backlog: a follower that has reconnected can take over again") {
+  step(raft::connection_closed{id_of(2)});
+  add_backlog();
+  CHECK(lead() == 5s);
+}
+
+TEST_CASE("backlog: the longer threshold lasts while commits are slow, and no timer outlasts its term") {
+  raft::backlog_detector detector(5s);
+  detector.track({1}, {}, instant{1s});
+  detector.on_step_down(instant{6s});
+  detector.on_elected(false, instant{7s});
+  CHECK(detector.deadline() == never);
+  log_index index{1};
+  instant now{7s};
+  const auto threshold_after_commits_of = [&](duration latency) {
+    for (const auto end = now + 1h; now < end; ++index)
+      detector.track(index + 1, index, now = now + latency);
+    return detector.deadline() - now;
+  };
+  CHECK(threshold_after_commits_of(6s) == 20s);
+  CHECK(threshold_after_commits_of(1s) == 5s);
+}
+
 // ---- fitness
 
 TEST_CASE_FIXTURE(
@@ -271,6 +294,33 @@ TEST_CASE("stalls: a leader stays while its disk and its state machine advance, 
     node.step(raft::apply_progress{done});
     REQUIRE(node->role() == role_kind::leader);
   }
+}
+
+TEST_CASE("stalls: the threshold stays doubled until there has been no pause for a minute") {
+  raft::stall_detector detector(3s, 16, instant{100s});
+  instant now{100s};
+  const auto report_for = [&](duration span) {
+    for (const auto end = now + span; now < end; now = now + 1s)
+      detector.on_report({}, {}, now);
+    return detector.threshold();
+  };
+  detector.on_step_down(now);
+  CHECK(report_for(50s) == 6s);
+  CHECK_FALSE(detector.should_defer_campaign(now));
+  CHECK(detector.should_defer_campaign(now = now + 5s));
+  CHECK(report_for(50s) == 6s);
+  CHECK(report_for(20s) == 3s);
+}
+
+TEST_CASE_FIXTURE(slow_leader, "stalls: a trickle and old acknowledgements do not keep a leader in office") {
+  const append_accepted old{{1}, progress_of(1).last_sequence, progress_of(1).match};
+  const auto limit =
+      (raft::link_progress::max_election_timeouts + 4) * (*this)->settings().election_timeout_min;
+  for (const auto end = now() + limit; now() < end; advance(100ms)) {
+    receive(1, old);
+    step(raft::link_progress{id_of(1), raft::progress_kind::reported});
+  }
+  CHECK_FALSE((*this)->as_leader());
 }
 
 // ---- planned changes of the membership

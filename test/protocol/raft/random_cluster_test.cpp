@@ -1,6 +1,6 @@
 // Randomized simulation of Raft cores under message loss, duplication, delay and reordering, crashes, pauses,
 // disk stalls, clock drift and membership changes. Every step checks the properties of figure 3, that no read
-// is stale, and that every commit gets a reply. After healing, all entries must commit. Every seed also runs
+// is stale, and that every commit gets a reply. After healing, all entries must commit. A second test runs
 // with the options of the server, and with what its host reports.
 //
 // TROUPE_SEEDS: number of seeds (default 120). TROUPE_SEED: first seed. TROUPE_SIZE: only this cluster size.

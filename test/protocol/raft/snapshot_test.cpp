@@ -190,6 +190,13 @@ TEST_CASE("each chunk is parsed once, and the snapshot gets its time from the re
   CHECK(letter_reader::instances == 0);
 }
 
+TEST_CASE("after an invalid chunk, the snapshot starts over with a new reader") {
+  core_fixture node(3, with_reader());
+  CHECK(node.receive(1, make_chunk(1, 1, {9, 1}, 0, "7", false)).input_error);
+  REQUIRE(node.receive(1, make_chunk(1, 2, {9, 1}, 0, "end", true)).install_snapshot);
+  CHECK(node.effects.install_snapshot->time == wall_time{3});
+}
+
 TEST_CASE("a partial snapshot is discarded once appends make it obsolete") {
   core_fixture node(3, with_reader());
   node.receive(1, make_chunk(1, 1, {3, 1}, 0, "half of it", false));

@@ -25,6 +25,14 @@ TEST_CASE_FIXTURE(four_entries, "safeguards: an acknowledgement behind a gap") {
     append(0, 1, 3, {1, 4}, {});
     send(3, 0, "accepted", 1);
   }
+  SUBCASE("a repeated reply does not count for a later heartbeat") {
+    append(0, 1, 3, {1, 4}, {});
+    send(3, 0, "accepted", 1);
+    send(3, 0, "accepted", 1);
+    append(0, 1, 3, {1, 4}, {});
+    append(0, 1, 3, {1, 4}, {});
+    send(3, 0, "accepted", 1);
+  }
   SUBCASE("another message has not answered the heartbeat") {
     append(0, 1, 3, {1, 4}, {});
     send(3, 0, "other", 1);
@@ -46,6 +54,22 @@ TEST_CASE_FIXTURE(four_entries, "safeguards: an acknowledgement behind a gap") {
   append(0, 1, 3, {1, 5}, {"value6"});
   send(3, 0, "accepted", term);
   CHECK(is_accused_of(rule::accepted_mismatch) == is_guilty);
+}
+
+TEST_CASE_FIXTURE(four_entries, "safeguards: a candidate's last entry that is no kept conflict") {
+  campaign(1, 2, {1, 4}, {2, 3});
+  copy(1, 2, {2}, {1, 4}, {"stale5"});
+  campaign(3, 3, {1, 4}, {0, 4});
+  copy(3, 3, {2, 4}, {1, 4}, {"value5"});
+  bool is_guilty = false;
+  SUBCASE("it is the replaced one") {
+    campaign(2, 4, {2, 5});
+    is_guilty = true;
+  }
+  SUBCASE("it has never existed") { campaign(2, 4, {2, 4}); }
+  SUBCASE("nothing of that term has reached the candidate") { campaign(4, 4, {2, 5}); }
+  SUBCASE("the log is empty") { campaign(2, 4, {0, 0}); }
+  CHECK(is_accused_of(rule::kept_conflict) == is_guilty);
 }
 
 TEST_CASE_FIXTURE(four_entries, "safeguards: the entries of a new leader") {
