@@ -218,8 +218,8 @@ void complete(likely_cause& cause, const std::vector<rule>& fitting, const analy
   auto& symptom = cause.symptom;
   std::ranges::stable_sort(symptom.evidence, {}, &evidence_item::at);
   symptom.remedy = symptom.remedy.empty() ? describe(symptom.broken).remedy : symptom.remedy;
-  std::ranges::stable_partition(cause.suspects,
-                                [&](rule suspect) { return result.find(suspect) != nullptr; });
+  std::stable_partition(cause.suspects.begin(), cause.suspects.end(),
+                        [&](rule suspect) { return result.find(suspect) != nullptr; });
   // A rule that can lose the put explains nothing if the reader had it.
   if (!fitting.empty() && (fitting.front() == rule::crash || symptom.broken == rule::missing_put))
     cause.suspects.insert(cause.suspects.begin(), fitting.front());
