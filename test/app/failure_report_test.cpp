@@ -65,7 +65,7 @@ TEST_CASE("a failed virtual run is explained, and its printed command gives the 
   CAPTURE(first.out);
   CHECK(first.status == 1);
   CHECK(std::string(first.run()["mode"].GetString()) == "virtual");
-  CHECK(contains(first.out, "0000 (leader) acknowledged"));
+  CHECK(contains(first.out, "0000 (which named itself leader) acknowledged"));
   CHECK(contains(first.out, "repeated it exactly"));
   CHECK(contains(first.out, "virtual time hides slow code"));
   CHECK(file_contents(dir / value_of(first.out, "page:")).starts_with("<!"));

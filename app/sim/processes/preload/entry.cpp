@@ -196,6 +196,8 @@ extern "C" [[gnu::visibility("default")]] int getaddrinfo(const char* name, cons
                                                           const addrinfo* hints, addrinfo** result) {
   if (!original_getaddrinfo)
     dl_iterate_phdr(find_getaddrinfo, nullptr);
+  if (!original_getaddrinfo)
+    refuse("getaddrinfo was not found in the C library");
   const bool is_loopback = name && name == std::string_view("localhost") && hints &&
                            hints->ai_family == AF_INET && hints->ai_flags == 0;
   return original_getaddrinfo(is_loopback ? "127.0.0.1" : name, service, hints, result);
