@@ -49,7 +49,7 @@ export function pageOfFailure(program: string, command: string): string {
   const cwd = mkdtempSync(join(folder, "failure-"));
   symlinkSync(resolve("../..", program), join(cwd, args[args.indexOf("--replica") + 1]));
   const { stdout, stderr } = spawnSync(join(programs, "troupe-sim"), args, { cwd, encoding: "utf8" });
-  const page = [...stdout.matchAll(/page: +(\S+)/g)].at(-1)?.[1];
+  const page = [...stdout.matchAll(/^ *page: +(\S+)/gm)].at(-1)?.[1];
   if (!page) throw new Error(`troupe-sim ${command} left no page:\n${stdout}${stderr}`);
   return `file://${join(cwd, page)}`;
 }
