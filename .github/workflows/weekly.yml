@@ -16,7 +16,7 @@ jobs:
           - scripts/fuzz 600
           - scripts/lint
           - scripts/mutants
-          - scripts/sweep protocol/raft --max-survivors 22
+          - scripts/sweep protocol/raft --max-survivors 19
           - scripts/run chaos --runs 100000 --jobs 2
           - scripts/run chaos --runs 20000 --jobs 2 --durable
           - scripts/run chaos --runs 20000 --jobs 2 --server
