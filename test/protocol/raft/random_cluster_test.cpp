@@ -228,7 +228,9 @@ class fault_simulation {
 
 void run_seeds(bool is_server) {
   const auto first = from_environment("TROUPE_SEED", 1);
-  const auto seeds = from_environment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") ? 1 : is_server ? 24 : 120);
+  const auto wanted = from_environment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") ? 1 : 120);
+  // A run with the server's options takes longer, so it gets a fifth of many seeds.
+  const auto seeds = is_server && wanted >= 20 ? wanted / 5 : wanted;
   const auto only_size = from_environment("TROUPE_SIZE", 0);
   const auto* options = doctest::getContextOptions();
   totals stats;
