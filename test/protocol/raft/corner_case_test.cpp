@@ -13,7 +13,7 @@ static raft::entry_ptr configuration_entry(std::uint64_t index, raft::configurat
 
 // ---- settings and limits
 
-TEST_CASE("a lease that could outlast the followers' patience is refused") {
+TEST_CASE("a lease that could outlast the followers' promise is refused") {
   auto opts = server_like_options();
   CHECK_NOTHROW(core_fixture(3, opts));
   SUBCASE("a permanent one") { opts = {.lease = raft::options().election_timeout_min}; }
