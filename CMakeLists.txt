@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(troupe VERSION 0.6.0 LANGUAGES CXX
+project(troupe VERSION 0.7.0 LANGUAGES CXX
         DESCRIPTION "A Raft-replicated key-value store built on CAF actors")
 
 option(TROUPE_BUILD_SERVER "Build server/ (needs Lua, OpenSSL, LibLZF, jemalloc and spdlog)" ON)

@@ -4,6 +4,9 @@ target_compile_options(troupe_options INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion $<$<BOOL:${TROUPE_WERROR}>:-Werror>)
 # Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
 target_compile_options(troupe_options INTERFACE -ffp-contract=off -fsigned-char)
+# The libraries can be part of a shared object. The programs get the same options, because they share precompiled headers
+# with them. Without the second option, GCC inlines no function that another library could replace.
+target_compile_options(troupe_options INTERFACE -fPIC -fno-semantic-interposition)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
     # These only save time: GCC collects no garbage below 1.5 GiB, and emits no functions for std::move at -O0.

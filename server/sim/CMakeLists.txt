@@ -42,7 +42,11 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     virtual_link.cpp
     virtual_sockets.cpp
   PUBLIC troupe_testkit troupe_trace_check troupe_server_actors troupe_recovery troupe_workload
-         troupe_counted_heap troupe_frames)
+         troupe_frames)
+# The expression is evaluated for the target that is finally linked.
+set(is_program $<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>)
+target_link_libraries(troupe_server_sim INTERFACE
+  $<IF:${is_program},$<TARGET_NAME:troupe_counted_heap>,$<TARGET_NAME:troupe_uncounted_heap>>)
 # In a unity build, GCC warns about the coroutine frames that it generates itself.
 target_compile_options(troupe_server_sim PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 

@@ -140,3 +140,6 @@ troupe_library(troupe_counted_heap INSTALL
 if(TROUPE_SANITIZE MATCHES "address|thread")
   target_compile_definitions(troupe_counted_heap PRIVATE TROUPE_SANITIZER_OWNS_HEAP)
 endif()
+troupe_library(troupe_uncounted_heap INSTALL
+  SOURCES limits/uncounted_heap.cpp
+  PUBLIC troupe_store)

@@ -68,6 +68,7 @@ TEST_CASE("released cluster versions gain no new commands") {
   CHECK(commands[4] == 2);
   CHECK(commands[5] == 0);
   CHECK(commands[6] == 0);
+  CHECK(commands[7] == 0);
 }
 
 TEST_CASE("SET clears the TTL and in-place updates keep it") {
