@@ -247,6 +247,33 @@ TEST_CASE_FIXTURE(short_timeouts, "safeguards: refusals that are no slow repair"
   CHECK(is_accused_of(rule::slow_repair) == is_guilty);
 }
 
+TEST_CASE_FIXTURE(short_timeouts,
+                  "safeguards: the previous term is blamed only if a follower has missed nothing") {
+  int term = 1;
+  bool is_blamed = false;
+  SUBCASE("it has not") { is_blamed = true; }
+  SUBCASE("another follower has") {
+    append(0, 1, 2, {1, 4}, {});
+    lose();
+    is_blamed = true;
+  }
+  SUBCASE("an append was lost") {
+    append(0, 1, 1, {1, 4}, {"value5"});
+    lose();
+  }
+  SUBCASE("its entries are from another term") { campaign(0, ++term, {1, 4}, {2, 3}); }
+  for (int step = 0; step < 20; ++step, wait(100ms)) {
+    append(0, term, 1, {0, 4}, {});
+    send(1, 0, "refused", term);
+  }
+  course::scenario scenario;
+  scenario.requests = 1;
+  const auto result = analyze(scenario);
+  const auto* found = result.find(rule::slow_repair);
+  REQUIRE(found);
+  CHECK(found->remedy.starts_with("Check the previous index and term") == is_blamed);
+}
+
 TEST_CASE_FIXTURE(short_timeouts, "safeguards: a higher term takes time to read") {
   for (const int peer : {1, 2, 3})
     send(peer, 0, "accepted", 2);

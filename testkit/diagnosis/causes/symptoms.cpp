@@ -52,7 +52,7 @@ std::span<const rule_description> symptoms() {
               "The course takes too few messages as a sign that puts are not replicated.", ""),
       symptom(rule::unanswered_put, "unanswered-put",
               "Keep the client and the MID in each entry. As the leader, answer every put that you apply, "
-              "also inherited ones.",
+              "also inherited ones. Ignore acknowledgements once you have stepped down.",
               "The course expects a get to return the last put that got `ok`, so a put must be answered when "
               "it takes effect.",
               "ok commit appl"),

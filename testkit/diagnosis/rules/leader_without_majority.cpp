@@ -98,7 +98,8 @@ definition leader_without_majority() {
            .name = "leader-without-majority",
            .kind = rule_kind::safety,
            .section = "5.2",
-           .remedy = "Lead only with a majority's votes of this term, and stop leading at any higher term.",
+           .remedy = "Lead only with a majority's votes of this term. After any higher term, send no more "
+                     "appends, not even in reply to a refusal.",
            .demand =
                "A replica leads a term only with the votes of a majority in that same term. A vote from "
                "an earlier term does not count, and a leader that adopts a higher term becomes a "

@@ -97,7 +97,8 @@ definition needless_refusal() {
            .name = "needless-refusal",
            .kind = rule_kind::progress,
            .section = "5.2",
-           .remedy = "At a higher term, forget your vote, also as a candidate. Grant it to an equal log too.",
+           .remedy = "At a higher term, forget your vote, also as a candidate. Grant it to an equal log, and "
+                     "to a shorter one whose last term is higher.",
            .demand =
                "A request with a higher term makes a replica a follower with a free vote, also if it was"
                " a candidate. It grants that vote if the candidate's last entry has a higher term than "

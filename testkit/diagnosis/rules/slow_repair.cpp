@@ -28,6 +28,28 @@ bool is_about_term(const raft_run& run, const raft_message& refusal) {
   return append && append->term && (refusal.term > append->term || run.is_stale(*append));
 }
 
+/// Whether the follower that refuses has nothing to repair: every append so far has reached it, and all puts
+/// have come from this leader, in one term.
+bool has_missed_nothing(const raft_run& run, const raft_message& refusal) {
+  const auto* leader = run.leadership_of(refusal.to, refusal.sent);
+  return std::ranges::none_of(run.sent_between({}, refusal.sent), [&](const raft_message& item) {
+    return item.part == role::append &&
+           ((item.to == refusal.from && !item.is_delivered()) ||
+            (!item.body->puts.empty() && run.leadership_of(item.from, item.sent) != leader));
+  });
+}
+
+/// Points to the previous index and term if nothing else explains the refusal. Going back cannot help then.
+void explain_refusal(const raft_run& run, const raft_message& refusal, finding& found) {
+  const auto* append = run.last_request_before(refusal);
+  if (!append || !run.shows_values || !has_missed_nothing(run, refusal))
+    return;
+  found.summary += " No append to it had been lost.";
+  found.remedy = "Check the previous index and term that the leader sends, and how the follower compares "
+                 "them with its log.";
+  found.evidence = {decision(*append, "sends an append"), sending(refusal, "refuses")};
+}
+
 std::vector<repair> find_repairs(const raft_run& run) {
   constexpr duration old_age = 500ms;
   std::map<std::pair<replica_id, replica_id>, repair> open; // by leader and follower
@@ -87,6 +109,10 @@ std::optional<instance> find_slow_repair(const checked_run& run) {
     found.evidence.push_back(step->part == role::append
                                  ? sending(*step, "sends old entries")
                                  : handling(*step, step->is_delivered() ? "gets a refusal" : "refuses"));
+  if (const auto last = std::ranges::find(worst.steps.rbegin(), worst.steps.rend(), role::append_refusal,
+                                          &raft_message::part);
+      last != worst.steps.rend())
+    explain_refusal(run, **last, found);
   return instance{std::move(found)};
 }
 
@@ -138,6 +164,7 @@ instance word_no_repair(const checked_run& run, const contact& link, put_index p
   if (!link.refusals.empty()) {
     found.evidence.back().shows_code = false;
     found.evidence.push_back(handling(*link.refusals[link.refusals.size() / 2], "gets a refusal"));
+    explain_refusal(run, *link.refusals.back(), found);
   }
   return {.found = std::move(found), .has_stalled = sent_during(since.front()->sent, last.sent)};
 }
@@ -186,21 +213,23 @@ check_result check_slow_repair(const checked_run& run) {
 } // namespace
 
 definition slow_repair() {
-  return {{.id = rule::slow_repair,
-           .name = "slow-repair",
-           .kind = rule_kind::progress,
-           .section = "5.3",
-           .remedy = "Repeat what a follower has not acknowledged. At a refusal, go back at once to where it "
-                     "ends.",
-           .demand =
-               "A leader sends entries again until the follower has acknowledged them. A follower that "
-               "refuses an append can say where its log ends, or where the conflicting term begins. The "
-               "leader then goes back there at once, and sends many entries in each append.",
-           .situation = "a follower misses a put, and then stays in touch with its leader",
-           .may_follow_from = {rule::misplaced_entry},
-           .code_words = "next - index"},
-          {input::appends},
-          check_slow_repair};
+  return {
+      {.id = rule::slow_repair,
+       .name = "slow-repair",
+       .kind = rule_kind::progress,
+       .section = "5.3",
+       .remedy = "Repeat what a follower has not acknowledged. At a refusal, go back at once to where it "
+                 "ends.",
+       .demand =
+           "A leader sends entries again until the follower has acknowledged them. A follower that "
+           "refuses an append can say where its log ends, or where the conflicting term begins. The "
+           "leader then goes back there at once, and sends many entries in each append. If a follower "
+           "refuses although it has missed nothing, the previous index or term is sent or compared wrongly.",
+       .situation = "a follower misses a put, and then stays in touch with its leader",
+       .may_follow_from = {rule::misplaced_entry},
+       .code_words = "next - index"},
+      {input::appends},
+      check_slow_repair};
 }
 
 } // namespace troupe::diagnosis::rules
