@@ -9,7 +9,7 @@ namespace troupe::test::pace_tracker_test {
 namespace {
 
 using namespace std::chrono_literals;
-using enum replication::pace_tracker::pace_rule;
+using enum cluster::member_condition::pace_rule;
 
 constexpr replica_id self{0}, fast{1}, slow{2};
 
