@@ -121,6 +121,7 @@ struct finding {
   std::string key{};                   ///< of the requests in the evidence, if there are any
   std::size_t count = 1;               ///< how often the rule was broken; the evidence is of one case
   std::string_view remedy{};           ///< the rule's, unless the check has a better one for this case
+  std::string_view code_words{};       ///< if not empty, they replace the rule's
   // Only for a crash:
   std::string signature{};           ///< is the same for the crashes that have one cause
   std::string place{};               ///< `file:line`; empty if the output does not say

@@ -110,15 +110,17 @@ std::string format_finding(const illustrated_finding& item) {
 }
 
 const source_line* line_to_read(const illustrated_finding& item) {
+  const auto& found = item.finding;
+  const auto words = found.code_words.empty() ? describe(found.broken).code_words : found.code_words;
   const source_line* best = nullptr;
   std::pair<std::size_t, std::ptrdiff_t> best_score;
   for (auto turn = item.code.rbegin(); turn != item.code.rend(); ++turn) {
     const auto handlers = without_event_loop(turn->lines);
     for (const auto& line : turn->lines) {
-      const std::pair score(score_words(line, describe(item.finding.broken).code_words),
+      const std::pair score(score_words(line, words),
                             std::ranges::count(handlers, line.function, &source_line::function));
-      if (item.finding.place.empty() ? score.first > 0 && score > best_score
-                                     : item.finding.place == fmt::format("{}:{}", line.path, line.number)) {
+      if (found.place.empty() ? score.first > 0 && score > best_score
+                              : found.place == fmt::format("{}:{}", line.path, line.number)) {
         best = &line;
         best_score = score;
       }

@@ -251,7 +251,19 @@ TEST_CASE_FIXTURE(short_timeouts,
                   "safeguards: the previous term is blamed only if a follower has missed nothing") {
   int term = 1;
   bool is_blamed = false;
+  requests = 1;
   SUBCASE("it has not") { is_blamed = true; }
+  SUBCASE("it has not, and is never sent the next put") {
+    requests = 0;
+    append(0, 1, 2, {1, 4}, {"value5"});
+    is_blamed = true;
+  }
+  SUBCASE("most entries are encoded") {
+    for (int number = 0; number < 9; ++number) {
+      put(0, fmt::format("hidden{}", number));
+      acknowledge(0, fmt::format("hidden{}", number));
+    }
+  }
   SUBCASE("another follower has") {
     append(0, 1, 2, {1, 4}, {});
     lose();
@@ -267,7 +279,7 @@ TEST_CASE_FIXTURE(short_timeouts,
     send(1, 0, "refused", term);
   }
   course::scenario scenario;
-  scenario.requests = 1;
+  scenario.requests = requests;
   const auto result = analyze(scenario);
   const auto* found = result.find(rule::slow_repair);
   REQUIRE(found);

@@ -145,4 +145,51 @@ TEST_CASE_FIXTURE(written_run, "rules: a finding counts entries as the replica d
   CHECK(analyze().findings.at(0).summary.starts_with("0002 accepted entries that follow entry 4 of term 1"));
 }
 
+TEST_CASE_FIXTURE(four_entries, "causes: a put is committed by a replica that has stepped down") {
+  copy(0, 1, {1, 2}, {1, 4}, {"newvalue"});
+  bool is_blamed = false;
+  int index = 5;
+  SUBCASE("it is") {
+    campaign(0, 2, {1, 5});
+    is_blamed = true;
+  }
+  SUBCASE("it has been elected again") { campaign(0, 2, {1, 5}, {1, 2}); }
+  SUBCASE("it has been elected since its first append") {
+    campaign(0, 2, {1, 5});
+    commit(0, 2, 4);
+    campaign(0, 2, {1, 5}, {1, 2});
+  }
+  SUBCASE("it had committed the put as the leader") {
+    commit(0, 1, 5);
+    campaign(0, 2, {1, 5});
+  }
+  SUBCASE("it commits only earlier puts") {
+    campaign(0, 2, {1, 5});
+    index = 4;
+  }
+  commit(0, 2, index);
+  campaign(1, 3, {1, 5}, {2, 3});
+  copy(1, 3, {2, 3}, {1, 4}, {"newvalue"});
+  read(1, "newvalue");
+  REQUIRE(symptom_of(*this) == "unanswered-put");
+  CHECK((analyze().likely->suspects == std::vector{rule::leader_without_majority}) == is_blamed);
+}
+
+TEST_CASE_FIXTURE(four_entries, "causes: a candidate's append is the retry of a refused one") {
+  campaign(0, 2, {1, 4});
+  send(1, 0, "refused", 1);
+  bool is_retry = false;
+  int receiver = 1;
+  SUBCASE("it is") { is_retry = true; }
+  SUBCASE("it goes to another follower") { receiver = 2; }
+  SUBCASE("it comes later") { wait(50ms); }
+  SUBCASE("it follows a vote") { send(2, 0, "vote", 1); }
+  append(0, 2, receiver, {1, 4}, {});
+  const auto result = analyze();
+  const auto* found = result.find(rule::leader_without_majority);
+  REQUIRE(found);
+  CHECK(found->remedy.starts_with("Step down") == is_retry);
+  CHECK(found->code_words.empty() != is_retry);
+}
+
 } // namespace troupe::test::diagnosis_test

@@ -9,6 +9,19 @@ using namespace rules;
 
 namespace {
 
+/// The first append whose commit index includes the put. Null if the positions show none.
+const raft_message* first_commit_of(const raft_run& run, put_index put) {
+  const auto* first = run.first_appends[put];
+  const auto previous = first && first->entries() ? first->read(position::prev_index) : std::nullopt;
+  if (!previous)
+    return nullptr;
+  const auto index = *previous + 1 + (std::ranges::find(*first->entries(), put) - first->entries()->begin());
+  for (const auto& item : run.sent_between(first->sent, never))
+    if (item.part == role::append && item.read(position::commit_index) >= index)
+      return &item;
+  return nullptr;
+}
+
 class wrong_value {
  public:
   wrong_value(const checked_run& run, const operation& get, put_index missed)
@@ -23,7 +36,7 @@ class wrong_value {
       return word(rule::unwritten_value, "but no client had put that value under that key");
     // Only the course's check demands that puts take effect in the order of their replies.
     if (source && run_.stats.first_failure->kind == course::failure_kind::wrong_value)
-      if (auto cause = explain_by_replies(*run_.observed.puts[*source]))
+      if (auto cause = explain_by_replies(*source))
         return cause;
     if (!run_.may_have(answer_.from, missed_, answer_.sent))
       return explain_absence();
@@ -81,8 +94,26 @@ class wrong_value {
     return last;
   }
 
+  /// Explains a put that nobody has answered, because a replica has committed it after stepping down.
+  std::optional<likely_cause> explain_unelected_commit(put_index put) const {
+    const auto* proof = first_commit_of(run_, put);
+    const auto* sender = proof ? run_.leadership_of(proof->from, proof->sent) : nullptr;
+    if (!sender || run_.votes.empty() || sender->majority_at <= proof->sent ||
+        !leads_unelected(run_, *sender))
+      return std::nullopt;
+    auto cause =
+        word(rule::unanswered_put,
+             fmt::format(
+                 "from a put that {} had committed without being the leader, and that nobody ever answered",
+                 to_string(proof->from)),
+             {rule::leader_without_majority});
+    cause.symptom.evidence.push_back(sending(*proof, "has committed the later put"));
+    return cause;
+  }
+
   /// Explains a value that may be the newer one, although the replies say otherwise.
-  std::optional<likely_cause> explain_by_replies(const operation& returned) const {
+  std::optional<likely_cause> explain_by_replies(put_index source) const {
+    const auto& returned = *run_.observed.puts[source];
     const auto& missed = *run_.observed.puts[missed_];
     const auto& request = returned.attempts.back().request;
     const auto* ok = returned.ok();
@@ -93,6 +124,8 @@ class wrong_value {
     }
     if (request.serial < missed.attempts.front().request.serial)
       return std::nullopt;
+    if (auto cause = ok ? std::nullopt : explain_unelected_commit(source))
+      return cause;
     const bool is_inherited =
         request.to != answer_.from ||
         run_.leadership_of(request.to, request.arrival) != run_.leadership_of(answer_.from, answer_.sent);

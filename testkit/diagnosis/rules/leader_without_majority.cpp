@@ -35,9 +35,28 @@ std::map<replica_id, const raft_message*> possible_votes(const raft_run& run, co
   return found;
 }
 
-instance word_leader_without_majority(const raft_run& run, const candidacy& leader,
-                                      const std::map<replica_id, const raft_message*>& votes) {
+/// Points to the handler of refusals if the append looks like a retry: its receiver has just refused one, and
+/// no vote has come since.
+void explain_retry(const raft_run& run, const raft_message& append, finding& found) {
+  const raft_message* refusal = nullptr;
+  for (const auto* item : run.arrived_between(append.from, append.sent - 1ms, append.sent))
+    if (item->part == role::append_refusal && item->from == append.to)
+      refusal = item;
+    else if (item->part == role::vote)
+      refusal = nullptr;
+  if (!refusal)
+    return;
+  if (std::ranges::count(found.evidence, refusal->serial, &evidence_item::serial) == 0)
+    found.evidence.insert(found.evidence.end() - 1, arrival(*refusal, "gets a refusal"));
+  found.evidence.back().shows_code = true;
+  found.remedy = "Step down at any higher term. Unless you are the leader, ignore all replies to appends: "
+                 "neither retry nor commit.";
+  found.code_words = "next - reject refus";
+}
+
+instance word_leader_without_majority(const raft_run& run, const candidacy& leader) {
   constexpr std::size_t max_quoted = 4;
+  const auto votes = possible_votes(run, leader);
   const auto& append = *leader.first_append;
   const bool has_asked = leader.request && leader.request->serial < append.serial;
   finding found{rule::leader_without_majority,
@@ -67,6 +86,7 @@ instance word_leader_without_majority(const raft_run& run, const candidacy& lead
   if (has_asked)
     found.evidence.push_back(sending(*leader.request, "campaigns"));
   found.evidence.push_back(std::move(acting));
+  explain_retry(run, append, found);
   return {std::move(found), [&run, &leader](put_index put) {
             const auto term = term_of_ok(run, put);
             return term && *term <= leader.term &&
@@ -77,21 +97,26 @@ instance word_leader_without_majority(const raft_run& run, const candidacy& lead
 
 check_result check_leader_without_majority(const checked_run& run) {
   check_result result;
-  for (bool is_first = true; const auto& [key, leader] : run.candidacies) {
+  for (const auto& [key, leader] : run.candidacies) {
     result.is_exercised |= !leader.votes.empty() && leader.votes.size() + 2 == run.observed.majority();
-    if (!leader.first_append)
-      continue;
-    const bool is_fixed_first_leader = std::exchange(is_first, false) && !leader.request;
-    const auto* own = run.term_of(leader.replica, leader.first_append->sent);
-    if (is_fixed_first_leader || !own || own->term != leader.term)
-      continue;
-    if (const auto votes = possible_votes(run, leader); votes.size() + 1 < run.observed.majority())
-      result.instances.push_back(word_leader_without_majority(run, leader, votes));
+    if (leads_unelected(run, leader))
+      result.instances.push_back(word_leader_without_majority(run, leader));
   }
   return result;
 }
 
 } // namespace
+
+bool leads_unelected(const raft_run& run, const candidacy& leader) {
+  if (!leader.first_append)
+    return false;
+  const auto first = std::ranges::find_if(
+      run.candidacies, [](const auto& item) { return item.second.first_append != nullptr; });
+  const bool is_fixed_first_leader = &first->second == &leader && !leader.request;
+  const auto* own = run.term_of(leader.replica, leader.first_append->sent);
+  return !is_fixed_first_leader && own && own->term == leader.term &&
+         possible_votes(run, leader).size() + 1 < run.observed.majority();
+}
 
 definition leader_without_majority() {
   return {{.id = rule::leader_without_majority,

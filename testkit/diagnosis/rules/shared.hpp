@@ -8,6 +8,9 @@ namespace troupe::diagnosis::rules {
 // ---- elections
 
 bool has_won(const raft_run& run, replica_id replica, std::int64_t term);
+/// Whether the candidate sent its first append before a majority can have voted for it. Defined in
+/// leader_without_majority.cpp.
+bool leads_unelected(const raft_run& run, const candidacy& leader);
 /// The term in which a put was acknowledged, if a leader did that.
 std::optional<std::int64_t> term_of_ok(const raft_run& run, put_index put);
 /// Whether a message with this term or a higher one had reached the replica by then.
