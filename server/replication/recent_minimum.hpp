@@ -16,8 +16,11 @@ class recent_minimum {
       previous_ = std::exchange(current_, sample);
       period_ends_at_ = now + period;
     }
-    current_ = std::min(current_, sample);
+    add_upper_bound(sample);
   }
+  /// Adds a sample that is known to include a queue. It can lower the value, but makes no other sample
+  /// obsolete.
+  void add_upper_bound(duration sample) { current_ = std::min(current_, sample); }
   /// 0 before the first sample.
   duration value() const { return current_ == unknown ? duration(0) : std::min(previous_, current_); }
 

@@ -48,6 +48,10 @@ def longest_gap(counts):
     return max(later - earlier for earlier, later in itertools.pairwise(counts))
 
 
+def largest_window(nodes):
+    return max(node.number("raft_write_window") for node in nodes)
+
+
 def expect_empty_windows(nodes):
     for node in nodes:
         node.await_info("raft_write_window_used", 0)
@@ -93,7 +97,7 @@ def test_loaders_on_all_nodes_do_not_inflate_the_windows(cluster):
     with running(cluster, reader_and_writer_on(group)) as clients:
         jobs = [pipe(cluster, node, list(sessions(1000)) * 400) for node in group]
         while all(job.is_alive() for job in jobs):
-            sizes += [node.number("raft_write_window") for node in group]
+            sizes.append(largest_window(group))
             time.sleep(0.2)
     cluster.say(f"the largest window: {max(sizes)}; the longest wait: {max(max(client.waits) for client in clients):.3f} s")
     assert max(sizes) < 4 * MB
@@ -269,10 +273,21 @@ def test_small_requests_are_answered_beside_a_pipeline_on_a_slow_uplink(cluster,
     relay, (leader, *followers) = start_behind_relay(cluster)
     relay.slow_uplink(leader, 10 * MBIT)
     with running(cluster, reader_and_writer_on(relay.nodes)) as clients:
-        pipe(cluster, followers[0], [command("SET", "key", cluster.random.randbytes(size))] * (10 * MB // (size + 50))).join()
+        # A node's first commit has waited for the election.
+        cluster.wait("the windows of an idle group", lambda: largest_window(relay.nodes) < 1.5 * MB)
+        job = pipe(cluster, followers[0], [command("SET", "key", cluster.random.randbytes(size))] * (10 * MB // (size + 50)))
+        while job.is_alive():
+            assert largest_window(relay.nodes) < 4 * MB
+            time.sleep(0.2)
     longest = max(max(client.waits) for client in clients)
     cluster.say(f"the longest wait: {longest:.1f} s")
     assert longest < REQUEST_TIMEOUT or followers[0].info("raft_leader") != leader.name
+
+
+def test_the_window_grows_for_slow_disks_although_a_job_is_the_first_client(cluster):
+    _, follower, _ = start(cluster, sync_ms=50)
+    pipe(cluster, follower, [command("SET", "key", "x" * 10_000)] * 2000).join()
+    assert follower.number("raft_write_window") > 4 * MB
 
 
 @pytest.mark.large
