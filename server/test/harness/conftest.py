@@ -1,5 +1,6 @@
 """The options and fixtures of the tests. README.md describes the harness."""
 import contextlib
+import fcntl
 import os
 import pathlib
 import random
@@ -89,8 +90,10 @@ def new_cluster():
 
 @pytest.fixture
 def cluster(request, new_cluster):
-    with new_cluster(request.node.name) as request.node.cluster:
-        yield request.node.cluster
+    with open(__file__) as lock:  # which all parallel workers share
+        fcntl.flock(lock, fcntl.LOCK_EX if request.node.get_closest_marker("alone") else fcntl.LOCK_SH)
+        with new_cluster(request.node.name) as request.node.cluster:
+            yield request.node.cluster
 
 
 @pytest.fixture(scope="session")

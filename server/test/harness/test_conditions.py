@@ -22,8 +22,9 @@ class Listeners(contextlib.AbstractContextManager):
         self.subscriber, self.worker, self.tracker = self.all = [node.connect(timeout=30) for _ in range(3)]
         self.subscriber.call("SUBSCRIBE", f"news:{node}")
         self.tracker.call("CLIENT", "TRACKING", "ON")
+        worker_id = self.worker.call("CLIENT", "ID")  # blocked_clients counts those of all nodes
         self.worker.send([command("BLPOP", self.queue, 0)])
-        node.await_info("blocked_clients", 1)
+        node.cluster.wait("the worker to block", lambda: b" flags=b " in node.call("CLIENT", "LIST", "ID", worker_id))
 
     def __exit__(self, *_):
         for client in self.all:

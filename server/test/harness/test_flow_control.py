@@ -104,6 +104,7 @@ def test_loaders_on_all_nodes_do_not_inflate_the_windows(cluster):
 
 
 @pytest.mark.large
+@pytest.mark.alone
 def test_a_lock_is_granted_before_it_expires(cluster):
     leader, follower, _ = start(cluster)
     pipe(cluster, leader, list(sessions(1_000_000))).join()
@@ -205,6 +206,7 @@ def ten_times_slower(cluster, node):
 
 
 @pytest.mark.large
+@pytest.mark.alone
 @pytest.mark.parametrize("fault", ["paused", "killed", "loading", "slow", "distant"])
 def test_a_faulty_follower_neither_stops_a_job_nor_delays_other_clients(cluster, fault):
     leader, other, faulty = group = cluster.add_group("a")
