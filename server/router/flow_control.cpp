@@ -12,7 +12,7 @@ constexpr duration request_interval = std::chrono::milliseconds(100);
 
 /// A silent member is left out within the election timeout, which `max_staleness` equals.
 flow_control::flow_control(const context& node, cluster_monitor& members, snapshot_scheduler& snapshots,
-                           client_service& clients)
+                           const client_service& clients)
     : context_(node), members_(members), snapshots_(snapshots), clients_(clients),
       tracker_(node.self(), node.setup.options.max_staleness * 3 / 4) {}
 
@@ -67,9 +67,7 @@ void flow_control::exchange_progress() {
   const bool is_too_slow =
       std::ranges::any_of(listeners_, [](const auto& peer) { return peer.second.finds_too_slow; });
   members_.set_too_slow(is_too_slow);
-  const bool has_bulk_job = is_asking() || !listeners_.empty();
-  clients_.set_beside_bulk_job(has_bulk_job);
-  snapshots_.set_paces_writes(has_bulk_job && members_.condition().is_ready());
+  snapshots_.set_paces_writes((is_asking() || !listeners_.empty()) && members_.condition().is_ready());
   if (const auto report = own_progress(); std::exchange(reported_, report.applied) != report.applied)
     for (const auto& [id, peer] : listeners_)
       context_.send(id, report);

@@ -13,7 +13,7 @@ namespace troupe::router {
 class flow_control {
  public:
   flow_control(const context& node, cluster_monitor& members, snapshot_scheduler& snapshots,
-               client_service& clients);
+               const client_service& clients);
 
   void set_demand(resp::window_demand demand);
   void on_request(replica_id from, const cluster::progress_request& request);
@@ -48,7 +48,7 @@ class flow_control {
   const context& context_;
   cluster_monitor& members_;
   snapshot_scheduler& snapshots_;
-  client_service& clients_;
+  const client_service& clients_;
   replication::pace_tracker tracker_;
   std::vector<replica_id> peers_; ///< those that can be asked
   resp::window_demand demand_ = resp::window_demand::none;

@@ -248,10 +248,7 @@ void client_service::after_apply(const cluster::write_id* own_id, applied_entry&
     responses_.add_events(applied.result.events);
   if (write) {
     arrivals_.push_back(write->arrived_at);
-    // Even a lone write waits for the jobs of other nodes, and for the writes that travel with it.
-    if (write->is_lone && (is_beside_bulk_job_ || outbox_.has_bulk_in_flight()))
-      commit_time_.add_upper_bound(context_.now() - write->arrived_at);
-    else if (write->is_lone)
+    if (write->is_lone)
       commit_time_.add(context_.now() - write->arrived_at, context_.now());
     for (auto& waiting : write->reads)
       start_read(std::move(waiting), write->arrived_at);

@@ -88,8 +88,6 @@ class client_service {
   const histogram& write_latency() const { return write_latency_; }
   /// The same for the fastest recent write that had no other ahead of it; 0 if there has been none.
   duration commit_time() const { return commit_time_.value(); }
-  /// Sets whether a client of any node has just waited for its window. `commit_time` does not rise meanwhile.
-  void set_beside_bulk_job(bool is_beside) { is_beside_bulk_job_ = is_beside; }
   /// For how long the oldest forwarded write has waited to be applied; 0 if there is none.
   duration longest_write_wait() const {
     return outbox_.has_in_flight() ? context_.now() - outbox_.front().arrived_at : duration(0);
@@ -163,7 +161,6 @@ class client_service {
   std::vector<instant> arrivals_; ///< of the writes applied since `on_batch_applied`
   histogram write_latency_;
   replication::recent_minimum commit_time_;
-  bool is_beside_bulk_job_ = false;
 };
 
 } // namespace troupe::router

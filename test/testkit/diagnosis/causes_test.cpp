@@ -148,7 +148,7 @@ TEST_CASE_FIXTURE(written_run, "rules: a finding counts entries as the replica d
 TEST_CASE_FIXTURE(four_entries, "causes: a put is committed by a replica that has stepped down") {
   copy(0, 1, {1, 2}, {1, 4}, {"newvalue"});
   bool is_blamed = false;
-  int index = 5;
+  int index = 5, sender = 0;
   SUBCASE("it is") {
     campaign(0, 2, {1, 5});
     is_blamed = true;
@@ -163,11 +163,12 @@ TEST_CASE_FIXTURE(four_entries, "causes: a put is committed by a replica that ha
     commit(0, 1, 5);
     campaign(0, 2, {1, 5});
   }
+  SUBCASE("it lacks the put") { campaign(sender = 4, 2, {1, 4}); }
   SUBCASE("it commits only earlier puts") {
     campaign(0, 2, {1, 5});
     index = 4;
   }
-  commit(0, 2, index);
+  commit(sender, 2, index);
   campaign(1, 3, {1, 5}, {2, 3});
   copy(1, 3, {2, 3}, {1, 4}, {"newvalue"});
   read(1, "newvalue");

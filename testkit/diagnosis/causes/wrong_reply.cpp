@@ -9,16 +9,16 @@ using namespace rules;
 
 namespace {
 
-/// The first append whose commit index includes the put. Null if the positions show none.
-const raft_message* first_commit_of(const raft_run& run, put_index put) {
+/// The first append whose commit index includes the put. Null if the positions show none by then.
+const raft_message* first_commit_of(const raft_run& run, put_index put, instant until) {
   const auto* first = run.first_appends[put];
   const auto previous = first && first->entries() ? first->read(position::prev_index) : std::nullopt;
-  if (!previous)
+  if (!previous || has_ambiguous_indexes(run) || until < first->sent)
     return nullptr;
   const auto index = *previous + 1 + (std::ranges::find(*first->entries(), put) - first->entries()->begin());
-  for (const auto& item : run.sent_between(first->sent, never))
+  for (const auto& item : run.sent_between(first->sent, until))
     if (item.part == role::append && item.read(position::commit_index) >= index)
-      return &item;
+      return run.may_have(item.from, put, item.sent) ? &item : nullptr;
   return nullptr;
 }
 
@@ -94,20 +94,19 @@ class wrong_value {
     return last;
   }
 
-  /// Explains a put that nobody has answered, because a replica has committed it after stepping down.
+  /// Explains a put that nobody has answered, because a replica may have committed it after stepping down.
   std::optional<likely_cause> explain_unelected_commit(put_index put) const {
-    const auto* proof = first_commit_of(run_, put);
+    const auto* proof = first_commit_of(run_, put, answer_.sent);
     const auto* sender = proof ? run_.leadership_of(proof->from, proof->sent) : nullptr;
     if (!sender || run_.votes.empty() || sender->majority_at <= proof->sent ||
         !leads_unelected(run_, *sender))
       return std::nullopt;
-    auto cause =
-        word(rule::unanswered_put,
-             fmt::format(
-                 "from a put that {} had committed without being the leader, and that nobody ever answered",
-                 to_string(proof->from)),
-             {rule::leader_without_majority});
-    cause.symptom.evidence.push_back(sending(*proof, "has committed the later put"));
+    auto cause = word(rule::unanswered_put,
+                      fmt::format("from a put that nobody ever answered, and whose commit {} first announced "
+                                  "without being the leader",
+                                  to_string(proof->from)),
+                      {rule::leader_without_majority});
+    cause.symptom.evidence.push_back(sending(*proof, "announces the commit of the later put"));
     return cause;
   }
 
