@@ -3,6 +3,7 @@
 #include "protocol/types.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace troupe::replication {
 
@@ -18,8 +19,7 @@ class recent_minimum {
     }
     add_upper_bound(sample);
   }
-  /// Adds a sample that is known to include a queue. It can lower the value, but makes no other sample
-  /// obsolete.
+  /// Adds a sample that is known to include a queue. It makes no other sample obsolete.
   void add_upper_bound(duration sample) { current_ = std::min(current_, sample); }
   /// 0 before the first sample.
   duration value() const { return current_ == unknown ? duration(0) : std::min(previous_, current_); }

@@ -90,6 +90,7 @@ void core::on_pause_changed() {
 
 void core::apply_entry(const raft::entry& entry) {
   const auto writes = cluster::decode_writes(entry);
+  clients_.before_entry(entry);
   if (writes.empty())
     return apply_write(entry, nullptr, {});
   state_.keyspace().prefetch(writes);

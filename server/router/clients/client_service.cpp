@@ -249,7 +249,7 @@ void client_service::after_apply(const cluster::write_id* own_id, applied_entry&
   if (write) {
     arrivals_.push_back(write->arrived_at);
     if (write->is_lone)
-      commit_time_.add(context_.now() - write->arrived_at, context_.now());
+      commit_time_.on_lone_write(write->arrived_at, context_.now());
     for (auto& waiting : write->reads)
       start_read(std::move(waiting), write->arrived_at);
   }

@@ -1,8 +1,8 @@
 #pragma once
 // The requests of this node's own clients, from their arrival until their reply.
 
+#include "server/replication/commit_timer.hpp"
 #include "server/replication/core.hpp"
-#include "server/replication/recent_minimum.hpp"
 #include "server/replication/request_timer.hpp"
 #include "server/replication/staleness_bound.hpp"
 #include "server/router/clients/blocked_requests.hpp"
@@ -63,6 +63,10 @@ class client_service {
   store::output_options before_apply(const cluster::write_id* own_id, wall_time entry_time);
   /// Passes on the write's events, and completes the requests that waited for it. Takes `applied.result`.
   void after_apply(const cluster::write_id* own_id, applied_entry& applied);
+  /// Call before the first write of each entry is applied.
+  void before_entry(const raft::entry& entry) {
+    commit_time_.on_entry(entry.term, raft::encoded_bytes(entry.payload), context_.now());
+  }
   void on_batch_applied();
   /// Removes some expired keys, despite CLIENT PAUSE, and passes on their events. Returns whether any were
   /// due.
@@ -160,7 +164,7 @@ class client_service {
   instant next_timeout_check_ = never;
   std::vector<instant> arrivals_; ///< of the writes applied since `on_batch_applied`
   histogram write_latency_;
-  replication::recent_minimum commit_time_;
+  replication::commit_timer commit_time_;
 };
 
 } // namespace troupe::router

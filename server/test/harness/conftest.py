@@ -91,7 +91,9 @@ def new_cluster():
 @pytest.fixture
 def cluster(request, new_cluster):
     with open(__file__) as lock:  # which all parallel workers share
-        fcntl.flock(lock, fcntl.LOCK_EX if request.node.get_closest_marker("alone") else fcntl.LOCK_SH)
+        with open(request.config.inipath) as turnstile:  # keeps other tests from overtaking one that waits
+            fcntl.flock(turnstile, fcntl.LOCK_EX)
+            fcntl.flock(lock, fcntl.LOCK_EX if request.node.get_closest_marker("alone") else fcntl.LOCK_SH)
         with new_cluster(request.node.name) as request.node.cluster:
             yield request.node.cluster
 

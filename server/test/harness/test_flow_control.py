@@ -275,8 +275,6 @@ def test_small_requests_are_answered_beside_a_pipeline_on_a_slow_uplink(cluster,
     relay, (leader, *followers) = start_behind_relay(cluster)
     relay.slow_uplink(leader, 10 * MBIT)
     with running(cluster, reader_and_writer_on(relay.nodes)) as clients:
-        # A node's first commit has waited for the election.
-        cluster.wait("the windows of an idle group", lambda: largest_window(relay.nodes) < 1.5 * MB)
         job = pipe(cluster, followers[0], [command("SET", "key", cluster.random.randbytes(size))] * (10 * MB // (size + 50)))
         while job.is_alive():
             assert largest_window(relay.nodes) < 4 * MB
