@@ -55,7 +55,8 @@ void write_window::on_progress(const write_pace& pace) {
 void write_window::release(const answered_writes& writes) {
   used_ -= writes.cost;
   const auto found = shares_.find(writes.client);
-  if ((found->second.cost -= writes.cost) > 0)
+  found->second.cost -= writes.cost;
+  if (found->second.cost > 0)
     return;
   if (turns_.erase(found->second.turn) > 0)
     released_.push_back(writes.client);

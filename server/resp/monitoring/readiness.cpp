@@ -73,7 +73,7 @@ std::string unready_reason(const cluster_status& status) {
 }
 
 std::string describe_condition(const cluster_status& status, const cluster_status::member& member) {
-  const auto text = with_remedy(member.name, member.condition);
+  auto text = with_remedy(member.name, member.condition);
   if (member.condition != cluster::member_condition::halted)
     return text;
   std::uint64_t data = 0;
