@@ -119,6 +119,14 @@ struct write_done {
   TROUPE_FIELDS("write_done", number, index, term);
 };
 
+/// The log has no room, but the term, the vote and the received snapshot parts of all writes up to `number`
+/// are stored.
+struct parts_written {
+  std::uint64_t number = 0;
+  raft::staged_snapshot received = {}; ///< see raft::stored
+  TROUPE_FIELDS("parts_written", number);
+};
+
 /// Closes the raft actor's batch of proposals, or the log store's batch of writes.
 struct flush {
   TROUPE_FIELDS("flush");
@@ -143,7 +151,8 @@ struct write {
 struct sync_done {
   std::string error; ///< empty on success
   raft::staged_snapshot received = {};
-  bool is_full = false; ///< see `sync_result`
+  bool is_full = false;          ///< see `sync_result`
+  bool has_stored_parts = false; ///< likewise
   TROUPE_FIELDS("sync_done", error);
 };
 

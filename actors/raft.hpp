@@ -73,6 +73,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   void arm_timer(instant deadline);
   void on_tick(const raft_tick& tick);
   void on_write_done(const write_done& completion);
+  void on_parts_written(const parts_written& completion);
   void reconcile_membership();
   void send_to_peers(std::vector<raft::outgoing> messages);
 

@@ -271,7 +271,9 @@ exit_message out_of_memory;
 std::string describe_system_error(const std::system_error& error) {
   const bool is_thread_error =
       error.code() == std::errc::resource_unavailable_try_again && error.what() == error.code().message();
-  return is_thread_error ? fmt::format("cannot start a thread: {}", error.what()) : error.what();
+  return is_thread_error
+             ? fmt::format("cannot start a thread: {}. Allow more memory or more processes", error.what())
+             : error.what();
 }
 
 } // namespace

@@ -140,6 +140,13 @@ build() {
   (cd "$root" && cmake --build --preset "$preset" -j "$jobs" "$@") >&2
 }
 
+# The test replicas get the system's Python. A wrapper such as pyenv's starts dozens of processes before each of them.
+use_system_python() {
+  [ -x /usr/bin/python3 ] || return 0
+  mkdir -p "$root/build/python" && ln -sf /usr/bin/python3 "$root/build/python/"
+  PATH=$root/build/python:$PATH
+}
+
 build_programs() {
   [ -z "${TROUPE_BIN:-}" ] || return 0
   parts=$1

@@ -67,6 +67,7 @@ find_package(Threads REQUIRED)
 add_executable(c_probe app/replicas/probe.c)
 target_compile_options(c_probe PRIVATE -O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 target_link_libraries(c_probe PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
+add_library(slow_syncs MODULE support/slow_syncs.c) # for scripts/stress
 add_executable(faulty_replica app/faulty_replica.cpp)
 target_link_libraries(faulty_replica PRIVATE troupe_rapidjson)
 target_compile_options(faulty_replica PRIVATE -O0)

@@ -22,7 +22,7 @@ jobs:
       - name: Build the image of the previous release
         run: |
           root=$PWD && . server/scripts/previous_release.sh && extract_old_release /tmp/old
-          docker build --tag "$TROUPE_OLD_IMAGE" --file "/tmp/old/$old_deploy/Containerfile" /tmp/old
+          docker build --tag "$TROUPE_OLD_IMAGE" --file /tmp/old/server/deploy/Containerfile /tmp/old
       - name: Start Kubernetes
         run: |
           kind create cluster --wait 5m --config - <<END

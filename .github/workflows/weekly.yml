@@ -13,6 +13,7 @@ jobs:
           - .ci/without-server
           - scripts/test asan
           - scripts/test tsan
+          - scripts/stress
           - scripts/fuzz 600
           - scripts/lint
           - scripts/mutants

@@ -11,7 +11,7 @@ namespace {
 template <class Work>
 actors::sync_result catch_io_error(Work&& work) {
   try {
-    return {{}, work()};
+    return work();
   } catch (const disk_full& error) {
     return {error.what(), {}, true};
   } catch (const std::exception& error) {
@@ -92,9 +92,10 @@ void background_storage::run_quick_sync(const blocking_runner& run_blocking) {
 /// The caller has set `is_writing_`, and does not hold the mutex.
 actors::sync_result background_storage::write(batch pending) {
   const auto started_at = std::chrono::steady_clock::now();
-  auto result = catch_io_error([&] { return log_.write_batch(pending); });
+  const bool has_records = !pending.records.empty();
+  auto result = catch_io_error([&] { return log_.try_write_batch(pending); });
   const std::lock_guard lock(mutex_);
-  if (!pending.records.empty())
+  if (has_records)
     was_quick_ = std::chrono::steady_clock::now() - started_at < max_quick_sync;
   if (result.is_full)
     stalled_batch_ = std::move(pending);
@@ -104,7 +105,7 @@ actors::sync_result background_storage::write(batch pending) {
 /// The caller holds the mutex.
 batch background_storage::next_batch() {
   auto stalled = std::exchange(stalled_batch_, std::nullopt);
-  return stalled ? std::move(*stalled) : log_.take_batch();
+  return stalled ? log_.retry_batch(std::move(*stalled)) : log_.take_batch();
 }
 
 void background_storage::deliver_result() {
@@ -137,7 +138,7 @@ void background_storage::run_worker() {
     if (log_.has_compacted_segment()) { // even if a batch is waiting: under load, one always is
       auto result = catch_io_error([&] {
         log_.remove_compacted_segment();
-        return raft::staged_snapshot{};
+        return actors::sync_result{};
       });
       ok = !is_fatal(result);
       if (!ok)
@@ -165,7 +166,7 @@ void background_storage::run_stager() {
     const auto next = std::move(pending_parts_.front());
     pending_parts_.pop_front();
     lock.unlock();
-    auto result = catch_io_error([&] { return log_.stage_snapshot(next.first); });
+    auto result = catch_io_error([&] { return actors::sync_result{{}, log_.stage_snapshot(next.first)}; });
     result.staged.last_index = next.first.last_index;
     ok = !is_fatal(result);
     next.second(result);

@@ -137,6 +137,62 @@ std::size_t record_bytes(const std::vector<raft::entry_ptr>& entries) {
   return bytes;
 }
 
+/// Returns an empty batch that follows `earlier`.
+batch batch_after(const batch& earlier) {
+  batch next;
+  next.hard_state = earlier.hard_state;
+  next.end = earlier.end;
+  next.commit = earlier.commit;
+  return next;
+}
+
+void add_received_part(batch& to, raft::snapshot_part part) {
+  if (part.offset == 0)
+    to.received_parts.clear(); // Raft has given up the earlier transfer
+  to.received_parts.push_back(std::move(part));
+}
+
+void append_batch(batch& to, batch later) {
+  for (const auto& entry : later.entries)
+    to.entries.push_back({entry.index, to.records.size() + entry.offset, entry.bytes});
+  to.records += later.records;
+  to.hard_state = later.hard_state;
+  to.end = later.end;
+  to.commit = later.commit;
+  to.last_entry = std::max(to.last_entry, later.last_entry);
+  to.snapshots.insert(to.snapshots.end(), later.snapshots.begin(), later.snapshots.end());
+  if (!later.snapshots.empty())
+    to.keep_after = later.keep_after;
+  for (auto& part : later.received_parts)
+    add_received_part(to, std::move(part));
+  to.unchanged_up_to = std::min(to.unchanged_up_to, later.unchanged_up_to);
+  to.may_use_catch_up_room |= later.may_use_catch_up_room;
+}
+
+/// Reduces a batch to its entries after `base`, once its hard state and its snapshots are stored.
+/// @param stored_end  the last index on the disk
+void keep_entries_after(batch& pending, log_index base, log_index stored_end) {
+  pending.snapshots.clear();
+  pending.unchanged_up_to = std::max(pending.unchanged_up_to, base);
+  std::vector<entry_location> kept; // backwards, because the last record with an index is the valid one
+  auto wanted = pending.end.index;
+  for (auto entry = pending.entries.rbegin(); entry != pending.entries.rend() && wanted > base; ++entry)
+    if (entry->index == wanted) {
+      kept.push_back(*entry);
+      wanted = wanted - 1;
+    }
+  const auto records = std::exchange(pending.records, {});
+  pending.entries.clear();
+  pending.last_entry = kept.empty() ? log_index{} : pending.end.index;
+  if (pending.unchanged_up_to < stored_end)
+    write_record(truncate_record{pending.unchanged_up_to}, pending.records);
+  for (auto entry = kept.rbegin(); entry != kept.rend(); ++entry) {
+    pending.entries.push_back({entry->index, pending.records.size(), entry->bytes});
+    pending.records.append(records, entry->offset, entry->bytes);
+  }
+  write_record(commit_record{pending.commit}, pending.records);
+}
+
 } // namespace
 
 void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
@@ -144,20 +200,18 @@ void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
   const bool keeps_suffix = terms_.term_at(last.index) == last.term;
   write_record(snapshot_record{last, keeps_suffix}, next_batch_.records);
   next_batch_.snapshots.push_back(snapshot);
-  is_snapshot_waiting_ = true;
-  if (keeps_suffix)
+  next_batch_.may_use_catch_up_room = true;
+  if (keeps_suffix) {
     terms_.compact(last.index);
-  else
+  } else {
     terms_ = raft::term_index(last.index, last.term);
+    next_batch_.unchanged_up_to = {};
+  }
 }
 
 void disk_log::apply(raft::storage_write write) {
-  if (write.received_part && write.received_part->offset == 0) {
-    next_batch_.received_parts.clear(); // Raft has given up the earlier transfer
-    is_transfer_waiting_ = true;
-  }
   if (write.received_part)
-    next_batch_.received_parts.push_back(std::move(*write.received_part));
+    add_received_part(next_batch_, std::move(*write.received_part));
   // The hard state precedes the entries: a replica that recovered an entry but not its term could vote twice
   // in that term.
   if (write.hard_state) {
@@ -172,6 +226,8 @@ void disk_log::apply(raft::storage_write write) {
     terms_.truncate_after(*write.truncate_after);
     write_record(truncate_record{*write.truncate_after}, next_batch_.records);
   }
+  if (write.truncate_after || !write.entries.empty())
+    next_batch_.unchanged_up_to = std::min(next_batch_.unchanged_up_to, terms_.last_index());
   next_batch_.records.reserve(next_batch_.records.size() + record_bytes(write.entries));
   for (const auto& entry : write.entries) {
     terms_.extend(entry->index, entry->term);
@@ -188,54 +244,87 @@ batch disk_log::take_batch() {
   if (next_batch_.commit > taken_commit_)
     write_record(commit_record{next_batch_.commit}, next_batch_.records);
   taken_commit_ = next_batch_.commit;
-  auto taken = std::exchange(next_batch_, {});
-  if (!taken.snapshots.empty() || !taken.received_parts.empty())
-    is_snapshot_waiting_ = is_transfer_waiting_ = false;
-  taken.end = end();
-  next_batch_.hard_state = taken.hard_state;
-  next_batch_.commit = taken.commit;
-  return taken;
+  next_batch_.end = end();
+  return std::exchange(next_batch_, batch_after(next_batch_));
+}
+
+batch disk_log::retry_batch(batch stalled) {
+  if (next_batch_.hard_state != stalled.hard_state || !next_batch_.snapshots.empty() ||
+      !next_batch_.received_parts.empty())
+    append_batch(stalled, take_batch());
+  stalled.is_retry = true;
+  return stalled;
 }
 
 // ---- file I/O
 
-raft::staged_snapshot disk_log::write_batch(const batch& pending) {
+raft::staged_snapshot disk_log::write_batch(batch pending) {
+  auto result = try_write_batch(pending);
+  if (result.is_full)
+    throw disk_full(result.error);
+  return std::move(result.staged);
+}
+
+actors::sync_result disk_log::try_write_batch(batch& pending) {
   if (failed_)
     throw disk_error("the log is not writable after an earlier error");
   failed_ = true; // cleared on success, and if the disk is only full
   is_removal_postponed_ = false;
-  const auto finish_attempt = [this](bool is_stalled) {
-    failed_ = false;
-    report_log_space();
-    const std::lock_guard lock(space_mutex_);
-    space_.is_stalled = is_stalled && !has_compacted_segment(); // their removal may make room
-  };
+  actors::sync_result result;
   try {
     retry_without_history(files_, options_.segment_bytes, [&] { resume_batch(pending); });
-  } catch (const disk_full&) {
-    finish_attempt(true);
-    throw;
+  } catch (const disk_full& error) {
+    result = {error.what(), {}, true};
+    // A transfer does not wait for the entries before it, which its snapshot is going to replace.
+    result.has_stored_parts =
+        try_if_room([&] { store_received_parts(pending); }) && pending.hard_state == stored_hard_state_;
   }
-  finish_attempt(false);
-  return std::exchange(progress_, {}).received;
+  if (!result.is_full || result.has_stored_parts)
+    result.staged = std::exchange(progress_.received, {});
+  failed_ = false;
+  report_log_space();
+  const std::lock_guard lock(space_mutex_);
+  space_.is_stalled = result.is_full && !has_compacted_segment(); // their removal may make room
+  return result;
 }
 
-void disk_log::resume_batch(const batch& pending) {
-  if (!progress_.has_stored_records)
-    store_records(pending);
-  progress_.has_stored_records = true;
-  try {
-    store_received_parts(pending);
-  } catch (const disk_full&) {
-    if (!is_transfer_waiting_)
-      throw;
-    received_stager_.discard(); // the leader has moved on to a newer snapshot, which may be smaller
-  }
+/// Removes from the batch what it has stored, so that a retry continues with the rest.
+void disk_log::resume_batch(batch& pending) {
+  if (pending.is_retry && (pending.hard_state != stored_hard_state_ || !pending.snapshots.empty()))
+    store_ahead_of_entries(pending);
+  store_records(pending);
+  pending.received_parts = std::exchange(pending, batch_after(pending)).received_parts;
+  store_received_parts(pending);
 }
 
-void disk_log::store_received_parts(const batch& pending) {
-  for (auto& next = progress_.received_parts; next < pending.received_parts.size(); ++next)
-    if (auto staged = received_stager_.write(pending.received_parts[next]); staged.data)
+/// Stores the hard state and the newest snapshot of a batch that did not fit, and drops the entries that this
+/// snapshot covers. Otherwise those entries would block the only write that can make room.
+///
+/// The order is safe, because none of the entries has been acknowledged, and a snapshot has only committed
+/// ones. After a crash, the replica looks as if the entries had never arrived, and the snapshot had come from
+/// the leader.
+void disk_log::store_ahead_of_entries(batch& pending) {
+  auto ahead = batch_after(pending);
+  ahead.end = stored_end_;
+  ahead.commit = stored_commit_;
+  write_record(pending.hard_state, ahead.records);
+  if (!pending.snapshots.empty()) {
+    const position last = last_included(*pending.snapshots.back());
+    const bool is_last_stored = last.index <= pending.unchanged_up_to;
+    if (!is_last_stored && pending.keep_after < last.index)
+      return; // Raft expects to read those entries back
+    write_record(snapshot_record{last, is_last_stored}, ahead.records);
+    ahead.end = is_last_stored ? stored_end_ : last;
+    ahead.snapshots = pending.snapshots;
+    ahead.keep_after = pending.keep_after;
+  }
+  store_records(ahead);
+  keep_entries_after(pending, stored_base_.index, stored_end_.index);
+}
+
+void disk_log::store_received_parts(batch& pending) {
+  for (auto& parts = pending.received_parts; !parts.empty(); parts.erase(parts.begin()))
+    if (auto staged = received_stager_.write(parts.front()); staged.data)
       progress_.received = std::move(staged);
 }
 
@@ -249,6 +338,7 @@ void disk_log::store_records(const batch& pending) {
   stored_hard_state_ = pending.hard_state;
   stored_commit_ = pending.commit;
   stored_end_ = pending.end;
+  progress_.published_snapshots = 0;
   // Until the record is durable, recovery needs the old files.
   for (const auto& snapshot : pending.snapshots) {
     remove_snapshot(std::exchange(stored_base_, last_included(*snapshot)));
@@ -257,7 +347,6 @@ void disk_log::store_records(const batch& pending) {
   }
 }
 
-/// If the write runs out of space, the retry puts the same bytes in the same place.
 void disk_log::append(const batch& pending) {
   const auto& records = pending.records;
   clear_torn_tail();
@@ -276,11 +365,13 @@ void disk_log::append(const batch& pending) {
   write_record(batch_record{segments_.back().key, offset_}, bytes);
   if (is_copied)
     bytes += records;
+  torn_bytes_ = batch_bytes; // on a copy-on-write file system, even preallocated space can run out
   files_.write(name, offset_, bytes);
   if (!is_copied)
     files_.write(name, offset_ + batch_record_bytes, records);
   files_.sync(name);
   ++syncs_;
+  torn_bytes_ = 0;
   index_->add(segments_.back().number, offset_ + batch_record_bytes, pending.entries);
   offset_ += batch_bytes;
   mark_durable();
@@ -419,9 +510,8 @@ void disk_log::write_atomically(const std::string& name, std::string_view bytes,
 }
 
 std::uint64_t disk_log::bytes_to_keep_free(const batch& pending) const {
-  const bool has_snapshot = !pending.snapshots.empty() || !pending.received_parts.empty() ||
-                            is_snapshot_waiting_ || is_transfer_waiting_;
-  return keeps_catch_up_room_ && !has_snapshot ? 2 * options_.segment_bytes : 0;
+  const bool keeps_room = keeps_catch_up_room_ && !pending.entries.empty() && !pending.may_use_catch_up_room;
+  return keeps_room ? 2 * options_.segment_bytes : 0;
 }
 
 /// Segments shrink as the disk fills, so that the log can use all of it, and a small snapshot still fits.
@@ -462,7 +552,6 @@ void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes, std:
 void disk_log::mark_durable() {
   std::string marker;
   write_record(batch_record{segments_.back().key, offset_}, marker);
-  // On a copy-on-write file system, even preallocated space can run out.
   if (!try_if_room([&] { files_.write(segments_.back().name, offset_, marker); }))
     torn_bytes_ = marker.size();
 }

@@ -36,6 +36,9 @@ struct batch {
   std::vector<raft::snapshot_ptr> snapshots;
   log_index keep_after; ///< see raft::storage_write; belongs to the last of `snapshots`
   std::vector<raft::snapshot_part> received_parts;
+  log_index unchanged_up_to{UINT64_MAX}; ///< `records` neither add nor remove an entry up to this index
+  bool is_retry = false;                 ///< it did not fit before
+  bool may_use_catch_up_room = false;    ///< it has, or has had, a snapshot
 };
 
 /// The log of one replica. It has three sides, each of which may run on its own thread: `apply` and
@@ -61,13 +64,19 @@ class disk_log {
   void apply(raft::storage_write write);
   bool has_batch() const { return !next_batch_.records.empty() || !next_batch_.received_parts.empty(); }
   batch take_batch();
+  /// Prepares the next attempt at a batch that did not fit. The later writes join it if they have more than
+  /// entries, because they may have the snapshot that ends the stall.
+  batch retry_batch(batch stalled);
 
   // ---- file I/O
 
   /// Writes and syncs a batch. The result has data if the batch completes a received snapshot.
-  /// @throws disk_full, after which the next call must pass the same batch; any other disk_error, after which
-  ///   all further writes fail
-  raft::staged_snapshot write_batch(const batch& pending);
+  /// @throws disk_error, also if the disk is full
+  raft::staged_snapshot write_batch(batch pending);
+  /// Like `write_batch`, but reports a full disk in the result. `pending` then holds what remains to be
+  /// written, which must be the next batch; see `retry_batch`.
+  /// @throws disk_error, after which all further writes fail
+  actors::sync_result try_write_batch(batch& pending);
   /// Whether the oldest segment can be removed now. Segments are removed one at a time, because hundreds at
   /// once would delay the next batch.
   bool has_compacted_segment() const {
@@ -93,9 +102,8 @@ class disk_log {
 
   /// The space that is left for the log. This function and `keep_catch_up_room` may be called on any thread.
   actors::storage_space space() const;
-  /// While this is set, entries stall two segments before the disk is full, until a snapshot waits behind
-  /// them. That leaves room for the entries that were in flight, and for a small snapshot that replaces the
-  /// log. On a disk without any space, the replica could never catch up.
+  /// While this is set, entries stall two segments before the disk is full. That leaves room for a small
+  /// snapshot that replaces the log. On a disk without any space, the replica could never catch up.
   void keep_catch_up_room(bool is_kept) { keeps_catch_up_room_ = is_kept; }
 
   /// The number of syncs since the log was opened. Of a snapshot, only the last sync counts.
@@ -111,9 +119,10 @@ class disk_log {
   position end() const { return {terms_.last_index(), terms_.last_term()}; }
   void apply_snapshot(const raft::snapshot_ptr& snapshot);
 
-  void resume_batch(const batch& pending);
+  void resume_batch(batch& pending);
+  void store_ahead_of_entries(batch& pending);
   void store_records(const batch& pending);
-  void store_received_parts(const batch& pending);
+  void store_received_parts(batch& pending);
   void publish_snapshot(const raft::snapshot& snapshot);
   void append(const batch& pending);
   void clear_torn_tail();
@@ -139,10 +148,7 @@ class disk_log {
   raft::term_index terms_; ///< its base is the newest snapshot
   log_index taken_commit_; ///< the highest commit index in any batch taken so far
 
-  // What the logical log tells a batch that is stalled.
   std::atomic<bool> keeps_catch_up_room_ = false;
-  std::atomic<bool> is_snapshot_waiting_ = false; ///< `next_batch_` publishes one
-  std::atomic<bool> is_transfer_waiting_ = false; ///< `next_batch_` begins to receive one
 
   // The state on disk.
   struct segment {
@@ -173,8 +179,6 @@ class disk_log {
   struct batch_progress {
     std::size_t published_snapshots = 0;
     raft::snapshot_data_ptr copy; ///< of the next snapshot to publish, if that was not staged here
-    bool has_stored_records = false;
-    std::size_t received_parts = 0;
     raft::staged_snapshot received;
   };
   batch_progress progress_;

@@ -6,8 +6,10 @@
 
 #include <fmt/format.h>
 #include <zstd.h>
+#include <zstd_errors.h>
 
 #include <algorithm>
+#include <new>
 #include <optional>
 #include <utility>
 
@@ -94,13 +96,27 @@ raft::snapshot_ptr snapshot_file::open(file_system& files, const std::string& na
   return trailer.is_at_end() ? snapshot : nullptr;
 }
 
+/// Treats a failed allocation of Zstandard as one of `new`. It must not pass for damage.
+[[noreturn]] static void fail_allocation() {
+  if (const auto handler = std::get_new_handler())
+    handler();
+  throw std::bad_alloc();
+}
+
+static std::size_t check_allocation(std::size_t zstd_result) {
+  if (ZSTD_getErrorCode(zstd_result) == ZSTD_error_memory_allocation)
+    fail_allocation();
+  return zstd_result;
+}
+
 std::string snapshot_file::read_some(std::uint64_t offset, std::size_t max_bytes) const {
   const auto location = *std::prev(std::partition_point(
       blocks_.begin(), blocks_.end(), [offset](const auto& block) { return block.data_offset <= offset; }));
   const auto block = read_snapshot_block(*file_, location.file_offset);
   std::string data(block ? block->data_bytes : 0, '\0');
   if (offset - location.data_offset >= data.size() ||
-      ZSTD_decompress(data.data(), data.size(), block->payload.data(), block->payload.size()) != data.size())
+      check_allocation(ZSTD_decompress(data.data(), data.size(), block->payload.data(),
+                                       block->payload.size())) != data.size())
     throw log_damaged(fmt::format("{}: at byte {}: damaged block", path_, location.file_offset));
   data.erase(0, offset - location.data_offset);
   data.resize(std::min(data.size(), max_bytes));
@@ -208,12 +224,12 @@ void snapshot_stager::write_block(std::string_view data) {
   if (!compressor_)
     compressor_.reset(ZSTD_createCCtx());
   if (!compressor_)
-    throw std::bad_alloc();
+    fail_allocation();
   snapshot_block block{static_cast<std::uint32_t>(data.size()),
                        std::string(ZSTD_compressBound(data.size()), '\0')};
   const auto bytes = ZSTD_compressCCtx(compressor_.get(), block.payload.data(), block.payload.size(),
                                        data.data(), data.size(), compression_level);
-  if (ZSTD_isError(bytes) != 0)
+  if (ZSTD_isError(check_allocation(bytes)) != 0)
     throw disk_error(fmt::format("{}: {}", current_->path_, ZSTD_getErrorName(bytes)));
   block.payload.resize(bytes);
   current_->blocks_.push_back({current_->size_, current_->end_});

@@ -15,6 +15,8 @@ struct sync_result {
       error; ///< empty on success; otherwise a one-line message, and the replica must stop unless `is_full`
   raft::staged_snapshot staged = {}; ///< has data if the last part of a snapshot was written
   bool is_full = false;              ///< the error is a lack of space, and nothing is lost
+  /// With `is_full`: the term, the vote and the received snapshot parts of all buffered writes are stored.
+  bool has_stored_parts = false;
 };
 
 /// See `disk_space` in actors/messages.hpp.
@@ -39,7 +41,8 @@ class storage {
   /// Makes all buffered writes durable. Either completes synchronously and returns the result, or returns
   /// nullopt and calls `on_done` later, on the caller's thread. Only one sync runs at a time; writes buffered
   /// meanwhile wait for the next one. An error in later background work goes to the most recent `on_done`.
-  /// After a result with `is_full`, the next sync retries the same writes, and covers no later ones.
+  /// After a result with `is_full`, the next sync retries the same writes, and its success covers no later
+  /// ones.
   virtual std::optional<sync_result> sync(sync_callback on_done) = 0;
   /// Writes the next part of a local snapshot, independently of the log. Calls `on_done` once, on any thread.
   /// A result with `is_full` means that the snapshot was deleted; its remaining parts get the same result.

@@ -36,6 +36,20 @@ class durability_gate {
     return result;
   }
 
+  /// Returns the replies to snapshot chunks up to `write` that acknowledge no entry. They need only the term
+  /// and the chunks to be stored, so a snapshot can arrive while earlier entries do not fit on the disk.
+  std::vector<outgoing> release_chunk_replies(std::uint64_t write) {
+    std::vector<outgoing> result;
+    std::erase_if(held_, [&](const auto& held) {
+      const auto* reply = std::get_if<snapshot_reply>(&held.second.message);
+      const bool is_released = held.first <= write && reply && reply->match == log_index{};
+      if (is_released)
+        result.push_back(held.second);
+      return is_released;
+    });
+    return result;
+  }
+
   std::size_t held() const { return held_.size(); }
 
  private:

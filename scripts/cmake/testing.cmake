@@ -35,7 +35,7 @@ endfunction()
 # get this folder in TROUPE_TEST_DIR.
 # UNIT: the tests are part of `scripts/test units`.
 # IO_BOUND: the tests mostly wait for child processes, so they use one CTest slot instead of two. scripts/test provides
-# two slots per core.
+# two slots per core. scripts/stress repeats these tests.
 function(troupe_test name)
   cmake_parse_arguments(arg "UNIT;IO_BOUND" "" "LIBRARIES;RUNS" ${ARGN})
   add_executable(${name})
@@ -50,7 +50,7 @@ function(troupe_test name)
   endforeach()
 
   if(arg_IO_BOUND)
-    set(properties PROCESSORS 1)
+    set(properties PROCESSORS 1 LABELS processes)
   else()
     set(properties PROCESSORS 2)
   endif()

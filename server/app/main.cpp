@@ -45,6 +45,8 @@ int serve(const server_arguments& args) {
     host.log(log_level::warning, warning);
   try {
     run_node(args, host);
+  } catch (const std::bad_alloc&) {
+    common::exit_for_lack_of_memory();
   } catch (const std::exception& error) {
     if (args.log_format == common::log_format::text) {
       common::flush_log();

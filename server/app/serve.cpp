@@ -314,6 +314,8 @@ void running_server::on_data_loss(replica_id member, const std::string& evidence
 }
 
 std::string running_server::describe_exception(const std::exception& error) {
+  if (dynamic_cast<const std::bad_alloc*>(&error) != nullptr) // from a C library, such as Lua
+    common::exit_for_lack_of_memory();
   const auto* const damage = dynamic_cast<const disk::log_damaged*>(&error);
   if (damage == nullptr)
     return error.what();

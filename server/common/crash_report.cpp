@@ -22,12 +22,12 @@ namespace troupe::common {
 
 namespace {
 
-// Per thread, so that a crash of another thread does not blame the entry. They are copies, because the entry
-// may be corrupt or freed by the time of the report.
-constinit thread_local std::atomic<std::uint64_t> applying_index = 0; ///< 0: none
-constinit thread_local std::atomic<std::uint64_t> applying_term = 0;
-constinit thread_local std::atomic<std::size_t> applying_offset = 0;
-constinit thread_local std::atomic<bool> is_replaying = false;
+// These are copies, because the entry may be corrupt or freed by the time of the report.
+constinit std::atomic<std::uint64_t> applying_index = 0; ///< 0: none
+constinit std::atomic<std::uint64_t> applying_term = 0;
+constinit std::atomic<std::size_t> applying_offset = 0;
+constinit std::atomic<bool> is_replaying = false;
+constinit thread_local std::atomic<bool> is_applying_here = false;
 
 constexpr std::string_view out_of_memory = "out of memory";
 
@@ -38,7 +38,6 @@ struct fatal_signal {
 };
 std::array<fatal_signal, 5> fatal_signals{
     {{SIGSEGV, "SIGSEGV"}, {SIGBUS, "SIGBUS"}, {SIGFPE, "SIGFPE"}, {SIGILL, "SIGILL"}, {SIGABRT, "SIGABRT"}}};
-std::new_handler previous_new_handler = nullptr;
 std::string crashed_data_dir;
 constinit std::atomic<int> deadline_status = 0;
 
@@ -120,47 +119,16 @@ void on_fatal_signal(int number, siginfo_t* info, void*) {
     ::raise(number);
 }
 
-void on_failed_allocation() {
-  flush_log();
-  if (!is_applying_entry()) {
-    if (previous_new_handler == nullptr)
-      throw std::bad_alloc();
-    set_exit_deadline(2); // That handler writes a message and exits.
-    return previous_new_handler();
-  }
-  report_crash(out_of_memory);
-  ::_exit(2); // as the handler of run_program() does, whose message would follow the report
+std::string_view memory_remedy() {
+  return crashed_data_dir.empty() ? ". Restart this node with more memory"
+                                  : ". Restart this node with more memory: its data is intact";
 }
 
-} // namespace
-
-void install_crash_report(const std::string& data_dir) {
-  crashed_data_dir = data_dir;
-  struct sigaction action {};
-  action.sa_sigaction = on_fatal_signal;
-  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
-  for (auto& fatal : fatal_signals)
-    ::sigaction(fatal.number, &action, &fatal.previous);
-  previous_new_handler = std::set_new_handler(on_failed_allocation);
-  if (__sanitizer_set_death_callback != nullptr)
-    __sanitizer_set_death_callback([] { report_crash("sanitizer error"); });
-}
-
-void set_applying_entry(const raft::entry* entry, std::size_t offset, bool is_replay) {
-  thread_local const signal_stack stack;
-  if (entry != nullptr)
-    applying_term.store(entry->term.value, std::memory_order_relaxed);
-  applying_offset.store(offset, std::memory_order_relaxed);
-  is_replaying.store(is_replay, std::memory_order_relaxed);
-  applying_index.store(entry != nullptr ? entry->index.value : 0, std::memory_order_release);
-}
-
-bool is_applying_entry() { return applying_index.load(std::memory_order_relaxed) != 0; }
-
-void report_crash(std::string_view cause) {
+/// Logs the entry that any thread is applying, once. Returns false if there is none.
+bool report_entry(std::string_view cause) {
   const auto index = applying_index.exchange(0);
   if (index == 0)
-    return;
+    return false;
   const auto term = applying_term.load();
   const auto offset = applying_offset.load();
   crash_line line;
@@ -170,8 +138,8 @@ void report_crash(std::string_view cause) {
   line.append(" of term {} ({})", term, cause);
   if (!crashed_data_dir.empty() && !is_replaying.load()) {
     line.append(". Restart this node: it then applies the entry with nothing else in progress");
-  } else if (!crashed_data_dir.empty() && cause == out_of_memory) {
-    line.append(". Restart this node with more memory: its data is intact");
+  } else if (cause == out_of_memory) {
+    line.append("{}", memory_remedy());
   } else if (!crashed_data_dir.empty()) {
     line.append(". If every node crashes at this entry, the last resort is: "
                 "troupe-admin recover {} NEWDIR --before ",
@@ -180,6 +148,53 @@ void report_crash(std::string_view cause) {
     line.append(" --term {}", term);
   }
   line.write();
+  return true;
+}
+
+} // namespace
+
+/// The threads share the memory, so the entry that uses it up need not be on the thread that notices.
+void exit_for_lack_of_memory() {
+  static constinit std::atomic<bool> is_exiting = false;
+  while (is_exiting.exchange(true)) // another thread is about to write the report
+    ::pause();
+  flush_log();
+  if (!report_entry(out_of_memory)) {
+    crash_line line;
+    line.append_timestamp();
+    line.append(" error: {}{}", out_of_memory, memory_remedy());
+    line.write();
+  }
+  ::_exit(2);
+}
+
+void install_crash_report(const std::string& data_dir) {
+  crashed_data_dir = data_dir;
+  struct sigaction action {};
+  action.sa_sigaction = on_fatal_signal;
+  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
+  for (auto& fatal : fatal_signals)
+    ::sigaction(fatal.number, &action, &fatal.previous);
+  std::set_new_handler(exit_for_lack_of_memory);
+  if (__sanitizer_set_death_callback != nullptr)
+    __sanitizer_set_death_callback([] { report_crash("sanitizer error"); });
+}
+
+void set_applying_entry(const raft::entry* entry, std::size_t offset, bool is_replay) {
+  thread_local const signal_stack stack;
+  if (entry != nullptr)
+    applying_term.store(entry->term.value, std::memory_order_relaxed);
+  is_applying_here.store(entry != nullptr, std::memory_order_relaxed);
+  applying_offset.store(offset, std::memory_order_relaxed);
+  is_replaying.store(is_replay, std::memory_order_relaxed);
+  applying_index.store(entry != nullptr ? entry->index.value : 0, std::memory_order_release);
+}
+
+bool is_applying_entry() { return is_applying_here.load(std::memory_order_relaxed); }
+
+void report_crash(std::string_view cause) {
+  if (is_applying_entry())
+    report_entry(cause);
 }
 
 void set_exit_deadline(int status) {

@@ -1,10 +1,9 @@
 # The release from which server/scripts/upgrade and server/scripts/kubernetes upgrade. Sourced after scripts/build.sh.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-old_release=0.6.0
-old_commit=bb816d6de28cc808bad2b51f487d464544daf5a1
-old_cluster_version=6
-old_deploy=deploy # where it has its chart and its Containerfile; later releases have server/deploy
+old_release=0.7.0
+old_commit=9127a717d8bbb2992eab97c8e76a383cbbf7a2f2
+old_cluster_version=7
 new_cluster_version=$(sed -n 's/.* latest_cluster_version = \([0-9]*\);$/\1/p' "$root/server/cluster/versions.hpp")
 : "${new_cluster_version:?cannot be read from the sources}"
 

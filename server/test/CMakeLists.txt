@@ -41,7 +41,7 @@ add_test(NAME "the generated pages in server/docs/reference are up to date"
 
 set(small_volumes "small volumes: deleting data brings writes back")
 add_test(NAME "${small_volumes}" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/app/small_volumes.sh $<TARGET_FILE:troupe-server>)
-set_tests_properties("${small_volumes}" PROPERTIES SKIP_RETURN_CODE ${troupe_skip_status})
+set_tests_properties("${small_volumes}" PROPERTIES LABELS processes SKIP_RETURN_CODE ${troupe_skip_status})
 
 find_program(TROUPE_PYTHON python3)
 if(TROUPE_PYTHON)

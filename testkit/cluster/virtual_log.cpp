@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 namespace troupe::testkit {
@@ -18,7 +19,8 @@ raft::stored_state virtual_log::load() {
   log_.emplace(*stored.disk, identity_, small_segments);
   auto recovered = log_->take_recovered_state();
   const auto copy = read_into_memory(recovered);
-  if (const auto loss = check_recovered_state(stored.durable, std::exchange(stored.unsynced, {}), copy);
+  if (const auto loss = check_recovered_state(stored.durable, std::exchange(stored.unsynced, {}), copy,
+                                              std::exchange(stored.was_full, false));
       !loss.empty())
     cluster_.add_violation(fmt::format("durable data survives a crash: {}: {}", to_string(node_.id), loss));
   stored.durable = {};
@@ -41,9 +43,10 @@ std::optional<actors::sync_result> virtual_log::sync(sync_callback on_done) {
   if (!node_.is_alive)
     return std::nullopt;
   on_done_ = std::move(on_done);
-  auto next = stalled_ ? *std::exchange(stalled_, std::nullopt)
-                       : pending_sync{log_ ? std::optional(log_->take_batch()) : std::nullopt,
-                                      node_.storage.unsynced.size()};
+  const auto writes = node_.storage.unsynced.size();
+  auto stalled = std::exchange(stalled_, std::nullopt);
+  auto next = stalled ? pending_sync{log_->retry_batch(std::move(*stalled->batch)), stalled->writes, writes}
+                      : pending_sync{log_ ? std::optional(log_->take_batch()) : std::nullopt, writes, writes};
   if (!syncs_in_background_)
     return write(next);
   pending_ = std::move(next);
@@ -55,7 +58,7 @@ std::optional<actors::sync_result> virtual_log::sync(sync_callback on_done) {
 }
 
 /// Returns nullopt if the process crashes, so that the sync never completes.
-std::optional<actors::sync_result> virtual_log::write(const pending_sync& pending) {
+std::optional<actors::sync_result> virtual_log::write(pending_sync& pending) {
   auto& stored = node_.storage;
   if (stored.fault == node_storage::write_fault::next_fails) {
     stored.fault = node_storage::write_fault::has_failed;
@@ -64,21 +67,17 @@ std::optional<actors::sync_result> virtual_log::write(const pending_sync& pendin
   actors::sync_result result;
   try {
     if (pending.batch)
-      result.staged = log_->write_batch(*pending.batch);
-  } catch (const disk::disk_full& error) {
-    if (!node_.is_alive)
-      return std::nullopt;
-    stalled_ = pending;
-    if (!syncs_in_background_) // the log store may be suspended when its retry is due
-      cluster_.schedule_for(node_.id, cluster_.now() + 2 * actors::log_store::retry_interval,
-                            [this] { cluster_.schedule_flush(node_); });
-    schedule_background_work();
-    return actors::sync_result{error.what(), {}, true};
+      result = log_->try_write_batch(*pending.batch);
   } catch (const disk::disk_error& error) {
     return actors::sync_result{error.what()};
   }
   if (!node_.is_alive)
     return std::nullopt;
+  if (result.is_full) {
+    stall(std::move(pending), result);
+    return result;
+  }
+  stored.was_full = false;
   const auto synced_end = stored.unsynced.begin() + static_cast<std::ptrdiff_t>(pending.writes);
   for (auto synced = stored.unsynced.begin(); synced != synced_end; ++synced)
     stored.durable.apply(std::move(*synced));
@@ -89,14 +88,27 @@ std::optional<actors::sync_result> virtual_log::write(const pending_sync& pendin
   return result;
 }
 
+void virtual_log::stall(pending_sync pending, const actors::sync_result& result) {
+  auto& stored = node_.storage;
+  stored.was_full = true;
+  if (result.has_stored_parts)
+    for (auto& write : std::span(stored.unsynced).first(pending.buffered_writes))
+      stored.durable.apply({std::exchange(write.hard_state, std::nullopt), nullptr, std::nullopt, {}});
+  stalled_ = std::move(pending);
+  if (!syncs_in_background_) // the log store may be suspended when its retry is due
+    cluster_.schedule_for(node_.id, cluster_.now() + 2 * actors::log_store::retry_interval,
+                          [this] { cluster_.schedule_flush(node_); });
+  schedule_background_work();
+}
+
 void virtual_log::finish_sync() {
-  const auto pending = std::exchange(pending_, std::nullopt);
+  auto pending = std::exchange(pending_, std::nullopt);
   if (const auto result = pending && node_.is_alive ? write(*pending) : std::nullopt)
     on_done_(*result);
 }
 
 void virtual_log::abort_sync() {
-  const auto pending = std::exchange(pending_, std::nullopt);
+  auto pending = std::exchange(pending_, std::nullopt);
   if (!pending || !pending->batch || node_.storage.disk->is_interrupted())
     return;
   constexpr std::size_t second_operation = 2; // usually the sync that follows the write

@@ -40,9 +40,11 @@ class virtual_log final : public actors::storage {
   struct pending_sync {
     std::optional<disk::batch> batch; ///< empty without a disk
     std::size_t writes = 0;           ///< the length of the prefix of `unsynced` that it covers
+    std::size_t buffered_writes = 0;  ///< the length of `unsynced` when this attempt began
   };
 
-  std::optional<actors::sync_result> write(const pending_sync& pending);
+  std::optional<actors::sync_result> write(pending_sync& pending);
+  void stall(pending_sync pending, const actors::sync_result& result);
   actors::sync_result write_part(const raft::snapshot_part& part);
   void schedule_background_work();
   void do_background_work();

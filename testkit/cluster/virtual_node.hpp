@@ -42,6 +42,7 @@ struct node_storage {
   actors::memory_storage durable; ///< with a disk: the model of what the disk must contain
   std::optional<virtual_disk> disk;
   std::vector<raft::storage_write> unsynced; ///< writes since the last sync
+  bool was_full = false;                     ///< the last sync did not fit
   /// Fault injection when there is no disk.
   enum class write_fault { none, next_fails, has_failed } fault = write_fault::none;
   std::uint64_t disk_count = 0;      ///< disks created so far

@@ -53,7 +53,10 @@ void add_member_problems(const cluster_status& status, const cluster_status::mem
   else if (!member.condition.is_ready())
     problems.push_back({describe_condition(status, member)});
   if (member.disk != cluster::disk_level::ok)
-    add(member.disk == cluster::disk_level::low ? "is low on disk space" : "has a full disk");
+    add(member.disk == cluster::disk_level::low ? "is low on disk space"
+                                                : "has a full disk: enlarge its volume. Or delete data, and "
+                                                  "if it stays full while all others are "
+                                                  "healthy, restart it with an empty directory");
   if (!member.checksum_matches.value_or(true))
     add("has a different checksum");
   if (member.last_report.has_invalid_snapshot.value)

@@ -50,7 +50,7 @@ TEST_CASE("cluster: a leader crash only delays the followers' clients, and each 
   three_node_cluster servers;
   server_process &leader = servers.nodes[0], &follower = servers.nodes[1], &other = servers.nodes[2];
   std::atomic<bool> running{true};
-  std::array<long, 2> acknowledged{};
+  std::array<std::atomic<long>, 2> acknowledged{};
   std::vector<std::jthread> clients;
   for (auto* node : {&follower, &other})
     clients.emplace_back([&, port = node->port(), &n = acknowledged[node == &follower ? 0 : 1]] {
@@ -60,11 +60,15 @@ TEST_CASE("cluster: a leader crash only delays the followers' clients, and each 
         ++n;
       }
     });
-  ::usleep(200'000);
+  const auto await_replies = [&] {
+    for (const auto& count : acknowledged)
+      await([&count, target = count + 20] { return count >= target; });
+  };
+  await_replies();
   leader.kill();
   const auto seen = redis_client(follower.port()).call("INCR n"); // waits for the next leader
   CHECK(seen.starts_with(':'));
-  ::usleep(200'000);
+  await_replies();
   running = false;
   clients.clear();
   const auto total = std::to_string(acknowledged[0] + acknowledged[1] + 1);
@@ -360,7 +364,7 @@ TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge i
   await([&] { return all_reachable(members(follower)); });
   redis_client admin(follower.port());
   admin.send("TROUPE TRACE 1\r\n");
-  ::usleep(200'000);
+  await([&] { return std::filesystem::exists(leader.data_dir() + "/trace-0001.jsonl"); });
   CHECK(redis_client(leader.port()).call("TROUPE TRACE 1") == "*3"); // reports a trace in progress
   CHECK(admin.read_line() == "*3");
   std::string files;

@@ -13,6 +13,7 @@
 namespace {
 
 volatile bool keeps_recursing = true;
+void* volatile allocated = nullptr;
 
 int overflow_stack() {
   volatile char frame[512] = {};
@@ -24,6 +25,8 @@ void crash(const std::string& fault) {
     overflow_stack();
   else if (fault == "throw")
     throw std::runtime_error("uncaught");
+  else if (fault == "memory")
+    allocated = ::operator new (std::size_t{1} << 62U);
   else if (fault == "abort")
     std::abort();
   else

@@ -97,6 +97,17 @@ TEST_CASE("recover: a crash after apply, or on another thread, blames no entry")
   }
 }
 
+TEST_CASE("recover: a lack of memory has a remedy, and names the entry of any thread" *
+          doctest::skip(is_sanitized)) {
+  for (const std::string when : {"during", "beside", "after"}) {
+    const auto result = crash_program("memory", when);
+    INFO(when, ": ", result.output);
+    CHECK(result.status == 2);
+    CHECK(result.contains(when == "after" ? "error: out of memory" : "entry 42 of term 3 (out of memory)"));
+    CHECK(result.output.ends_with(". Restart this node with more memory: its data is intact\n"));
+  }
+}
+
 TEST_CASE("recover: a server that crashes between entries blames none") {
   server_process node;
   node.start({}, {"/bin/sh", "-c", "ulimit -c 0; exec \"$0\" \"$@\""});

@@ -2,9 +2,8 @@
 # Three real nodes on volumes of 200 MB: whatever fills them, deleting data brings writes back
 # (server/docs/design/exhaustion.md).
 #
-#   small_volumes.sh SERVER [EARLIER_SERVER]
+#   small_volumes.sh SERVER
 #
-# With EARLIER_SERVER, such as release 0.3.0, that one fills the volumes, and only the way out is tested.
 # Exits with 77 if the machine does not allow a mount namespace, or has no redis-cli.
 set -eu
 if [ -z "${TROUPE_HAS_NAMESPACE:-}" ]; then
@@ -22,30 +21,34 @@ ip link set lo up
 create_work_dir
 trap 'status=$?; kill_all; umount "$work_dir/a" "$work_dir/b" "$work_dir/c"; clean_up $status' EXIT
 
+server=$1
+export TROUPE_ELECTION_TIMEOUT=2000 TROUPE_MAXMEMORY=500mb
 start() {
-  server=$1
-  start_group "a b c" 7001 --election-timeout 2000 --maxmemory 500mb
+  start_group "a b c" 7001
   await_group a b c
 }
 resize() { mount -o remount,size="$2" "$work_dir/$1"; }
 
-# flood COMMAND COUNT: pipelines that many commands with 100 KB that hardly compress, and prints the errors.
+# flood COMMAND COUNT [FIRST_KEY]: pipelines that many commands with 100 KB that hardly compress, and prints the errors.
 flood() {
   head -c 300000 /dev/urandom | base64 -w 100000 |
-    awk -v name="$1" -v count="$2" '{ values[NR % 4] = $0 } END { for (n = 1; n <= count; n++) {
+    awk -v name="$1" -v count="$2" -v first="${3:-1}" '{ values[NR % 4] = $0 } END { for (n = first; n < first + count; n++) {
       printf "*3\r\n$%d\r\n%s\r\n$%d\r\nkey%d\r\n$100000\r\n", length(name), name, length(n) + 3, n
       print values[n % 4] "\r" } }' |
     cli a --pipe --pipe-timeout 0 | grep '^[A-Z]* ' | sort | uniq -c
 }
-# Writes keys until a refusal outlasts any snapshot.
-fill() {
-  for _ in 1 2 3 4 5 6; do
-    flood SET 1200 >/dev/null
-    sleep 1
-    if cli a set probe 1 | grep -q ^NOSPACE; then sleep 2 && cli a set probe 1 | grep -q ^NOSPACE && return; fi
-  done
-  fail "the volumes have not filled up"
+# Whether a refusal outlasts any snapshot. It does once two snapshots and four segments exceed the volume. The reserve is
+# one snapshot and three segments, and the directory's small files take less than 128 KiB.
+is_full() {
+  [ $((2 * $(info a disk_reserve))) -gt $(((232 << 20) - (128 << 10))) ] && cli a set probe 1 | grep -q ^NOSPACE
 }
+# Each burst has new keys. Overwriting would spend the room of the log before the data has grown.
+burst_fills() {
+  flood SET 800 "$next_key" >/dev/null
+  next_key=$((next_key + 800))
+  is_full
+}
+fill() { next_key=1 && await burst_fills; }
 # delete PERCENT
 delete() {
   cli a keys 'key*' >"$work_dir/keys"
@@ -61,23 +64,8 @@ for name in a b c; do
   mount -t tmpfs -o size=200m,mode=700 troupe "$work_dir/$name"
 done
 
-if [ $# = 2 ]; then
-  echo "Volumes that an earlier release has filled need more space."
-  start "$2"
-  flood SET 1200
-  flood SET 1200
-  flood PUBLISH 1500
-  kill_process a b c
-  df -m "$work_dir/a" "$work_dir/b" "$work_dir/c"
-  for name in a b c; do resize $name 400m; done
-  start "$1"
-  delete 90
-  await_writes
-  exit
-fi
-
 echo "Neither PUBLISH nor useless deletions take the room for the snapshot."
-start "$1"
+start
 fill
 echo "$(cli a dbsize) keys fit."
 flood PUBLISH 1000
@@ -90,14 +78,21 @@ echo "A node whose volume is too small catches up after FLUSHALL."
 kill_process a b c
 find "$work_dir/a" "$work_dir/b" "$work_dir/c" -mindepth 1 -delete
 resize c 60m
-start "$1"
-await has_become_leader a # a leader could hold more unstored entries than it keeps room for
-# The node keeps room to catch up once it knows that its snapshot will not fit. A burst can overrun it before that.
-flood SET 150
-sleep 3
+start
 fill
 await has_info c disk_available 0
 expect_ok a flushall
+await_writes
+
+echo "The advice for a node that stays full works."
+fill
+await has_lines 1 'c has a full disk: .* delete data, .* restart it with an empty directory' a info raft
+delete 90
+await accepts_writes a b
+kill_process c
+find "$work_dir/c" -mindepth 1 -delete
+start_node c 7003 --initial-cluster "$(member_list 17001 a b c)"
+await_group c b a
 await_writes
 
 echo "If another program fills all volumes, the cluster goes on once there is room."

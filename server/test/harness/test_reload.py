@@ -174,9 +174,10 @@ def test_a_node_reloads_without_a_leader(cluster):
     assert alone.output().count(RELOAD) == 1
 
 
-def leave_log_of_deletions(cluster):
+def leave_log_of_deletions(cluster, programs=None):
     """The node is halted during the deletions. On a slow machine, it would otherwise take a snapshot among them."""
     leader, _, node = group = cluster.add_group("a")
+    node.programs = programs or cluster.programs
     limit(cluster, node, "ulimit", 1024 * MIB)
     cluster.start(group)
     cluster.make_leader(leader)
@@ -198,10 +199,8 @@ def test_a_node_restarts_although_its_deletions_allocate(cluster):
     assert RELOAD in node.output()
 
 
-def test_a_node_starts_on_a_directory_that_exhausts_the_previous_release(cluster, old_release):
-    node, data = leave_log_of_deletions(cluster)
-    node.programs = old_release
-    assert node.start(may_exit=True).await_exit() != 0
+def test_a_node_starts_on_such_deletions_in_a_directory_of_the_previous_release(cluster, old_release):
+    node, data = leave_log_of_deletions(cluster, old_release)
     node.programs = cluster.programs
     data.check(node.start())
     assert RELOAD in node.output()

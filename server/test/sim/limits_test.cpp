@@ -168,6 +168,35 @@ TEST_CASE("limits: a node whose disk is too small catches up once the data is de
   CHECK(cluster.info(small, "disk_available") != "0");
 }
 
+TEST_CASE("limits: a node catches up although the entries of a burst will never fit on its disk") {
+  for (const bool is_leader : {false, true})
+    for (const bool misses_deletion : {false, true})
+      for (const int kept_keys : {0, 4}) {
+        INFO("leader: ", is_leader, ", misses the deletion: ", misses_deletion, ", keys: ", kept_keys);
+        loaded_cluster cluster;
+        const auto small = is_leader ? cluster.elect() : cluster.follower();
+        const auto other = is_leader ? cluster.follower() : cluster.elect();
+        cluster.shrink_disk(small, 6);
+        cluster.run_for(2s);
+        for (int key = 0; key < kept_keys; ++key)
+          REQUIRE(cluster.set(other, key) == "+OK\r\n");
+        REQUIRE(cluster.call(other, "SET burst " + cluster.rng.hex_string(60'000)) == "+OK\r\n");
+        cluster.run_for(10s);
+        REQUIRE(cluster.info(small, "disk_available") == "0");
+        if (misses_deletion)
+          cluster.isolate(small);
+        REQUIRE(cluster.call(other, "DEL burst") == ":1\r\n");
+        for (int n = 0; misses_deletion && n < 500; ++n)
+          REQUIRE(cluster.call(other, "DEL " + cluster.rng.hex_string(600)) == ":0\r\n");
+        cluster.heal();
+        cluster.run_for(30s);
+        CHECK(cluster.info(small, "disk_available") != "0");
+        cluster.crash(other); // the majority needs the small node now
+        CHECK(cluster.call(small, "INCR n") == ":1\r\n");
+        CHECK(cluster.call(small, "DBSIZE") == fmt::format(":{}\r\n", kept_keys + 1));
+      }
+}
+
 TEST_CASE("limits: maxmemory follows the smallest node, unless it is set") {
   loaded_cluster cluster({.node_memory = 600'000'000});
   CHECK(cluster.info(node_c, "maxmemory") == "200000000");

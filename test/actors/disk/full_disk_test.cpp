@@ -30,13 +30,11 @@ std::string incompressible(std::size_t bytes) {
   return data;
 }
 
-bool fits(disk_log& log, const disk::batch& pending) {
-  try {
-    log.write_batch(pending);
-    return true;
-  } catch (const disk_full&) {
-    return false;
-  }
+bool fits(disk_log& log, disk::batch& pending) { return !log.try_write_batch(pending).is_full; }
+
+actors::sync_result retry(disk_log& log, disk::batch& pending) {
+  pending = log.retry_batch(std::move(pending));
+  return log.try_write_batch(pending);
 }
 
 /// A disk on which other files take space that the log may reclaim.
@@ -95,7 +93,7 @@ bool survives_full_disk(std::uint64_t seed, const std::function<void(space_fixtu
   for (int n = 0; n < 8 && unsynced.empty(); ++n) {
     const auto write = generator.next(durable.load());
     env.log->apply(write);
-    if (const auto pending = env.log->take_batch(); !fits(*env.log, pending)) {
+    if (auto pending = env.log->take_batch(); !fits(*env.log, pending)) {
       was_full = true;
       if (!retries) {
         unsynced.push_back(write);
@@ -152,7 +150,7 @@ TEST_CASE("full disk: a received snapshot continues where it stalled") {
       write.received_part = raft::snapshot_part{{9}, offset, data.substr(offset, 40), offset == 80};
       env.log->apply(write);
     }
-    const auto pending = env.log->take_batch();
+    auto pending = env.log->take_batch();
     env.leave_free(bytes);
     REQUIRE_FALSE(fits(*env.log, pending));
     env.leave_free(10'000);
@@ -166,25 +164,88 @@ TEST_CASE("full disk: a received snapshot continues where it stalled") {
 TEST_CASE_FIXTURE(space_fixture, "full disk: a newer snapshot replaces a received one that does not fit") {
   leave_free(500);
   receive({{8}, 0, incompressible(1'000), false});
-  const auto pending = log->take_batch();
+  auto pending = log->take_batch();
   REQUIRE_FALSE(fits(*log, pending));
   receive({{8}, 1'000, incompressible(1'000), false});
-  REQUIRE_FALSE(fits(*log, pending));
+  const auto stalled = retry(*log, pending);
+  REQUIRE(stalled.is_full);
+  CHECK_FALSE(stalled.has_stored_parts);
   receive({{9}, 0, "small", true});
-  REQUIRE(fits(*log, pending));
-  const auto received = log->write_batch(log->take_batch());
-  REQUIRE(received.data);
-  CHECK(received.data->read() == "small");
+  const auto result = retry(*log, pending);
+  REQUIRE_FALSE(result.is_full);
+  REQUIRE(result.staged.data);
+  CHECK(result.staged.data->read() == "small");
 }
 
 TEST_CASE_FIXTURE(space_fixture, "full disk: the room to catch up is kept until it is needed") {
   leave_free(5 * segment_bytes);
   log->keep_catch_up_room(true);
-  const auto pending = fill();
+  auto pending = fill();
   CHECK(files.free_bytes() >= 2 * segment_bytes);
   SUBCASE("by the cluster") { log->keep_catch_up_room(false); }
-  SUBCASE("for a snapshot") { receive({{99}, 0, "small", true}); }
-  CHECK(fits(*log, pending));
+  SUBCASE("for a snapshot") {
+    receive({{99}, 0, incompressible(segment_bytes), true});
+    auto snapshot = *make_snapshot(99, 1);
+    snapshot.data = retry(*log, pending).staged.data;
+    REQUIRE(snapshot.data);
+    log->apply({{}, std::make_shared<raft::snapshot>(snapshot), std::nullopt, {}});
+  }
+  CHECK_FALSE(retry(*log, pending).is_full);
+}
+
+TEST_CASE_FIXTURE(space_fixture, "full disk: a snapshot does not wait for the entries that it replaces") {
+  persist(*log, write_of(1));
+  leave_free(2 * segment_bytes);
+  log->apply(write_of(2, std::string(5 * segment_bytes, 'v')));
+  auto pending = log->take_batch();
+  REQUIRE_FALSE(fits(*log, pending));
+  log->apply(write_of(3));
+  raft::storage_write compaction{{}, make_snapshot(2, 1), std::nullopt, {}};
+  SUBCASE("and keeps the later ones") {
+    log->apply(compaction);
+    REQUIRE_FALSE(retry(*log, pending).is_full);
+    const auto state = after_power_loss();
+    CHECK(state.snapshot_index() == log_index{2});
+    CHECK(state.entries.size() == 1);
+  }
+  SUBCASE("unless Raft keeps them for a follower") {
+    compaction.keep_after = log_index{1};
+    log->apply(compaction);
+    CHECK(retry(*log, pending).is_full);
+  }
+}
+
+TEST_CASE("full disk: random writes that join a stalled batch are recovered") {
+  int overtaken = 0;
+  for (std::uint64_t seed = 1; seed <= 3'000; ++seed) {
+    CAPTURE(seed);
+    space_fixture env;
+    random_source rng(seed, 3);
+    write_generator generator({seed, 2});
+    actors::memory_storage durable, logical;
+    std::vector<raft::storage_write> unsynced;
+    std::optional<disk::batch> stalled;
+    for (auto steps = 5 + rng.below(30); steps > 0; --steps) {
+      unsynced.push_back(generator.next(logical.load()));
+      logical.apply(unsynced.back());
+      env.log->apply(unsynced.back());
+      const auto room = rng.below(6) == 0 ? 100 * segment_bytes : rng.below(segment_bytes);
+      seed % 4 == 0 ? env.files.set_write_budget(room) : env.leave_free(room);
+      auto pending = stalled ? env.log->retry_batch(*std::exchange(stalled, {})) : env.log->take_batch();
+      const bool had_snapshot = !pending.snapshots.empty();
+      if (fits(*env.log, pending) && fits(*env.log, pending = env.log->take_batch())) {
+        durable = logical;
+        unsynced.clear();
+      } else {
+        overtaken += had_snapshot && pending.snapshots.empty() ? 1 : 0;
+        stalled = std::move(pending);
+      }
+      while (env.log->has_compacted_segment())
+        env.log->remove_compacted_segment();
+    }
+    REQUIRE(testkit::check_recovered_state(durable, unsynced, env.after_power_loss(), true) == "");
+  }
+  CHECK(overtaken > 0);
 }
 
 TEST_CASE_FIXTURE(space_fixture, "full disk: the log uses nearly all space, and leaves no temporary file") {
@@ -209,7 +270,7 @@ TEST_CASE_FIXTURE(space_fixture, "full disk: removing compacted segments ends a 
   for (; entries < 10; ++entries)
     persist(*log, write_of(entries + 1));
   persist_batch(*log, {{}, make_snapshot(entries, 1), std::nullopt, {}});
-  const auto pending = fill();
+  auto pending = fill();
   REQUIRE(log->has_compacted_segment());
   log->remove_compacted_segment();
   CHECK(fits(*log, pending));
@@ -268,7 +329,7 @@ TEST_CASE_FIXTURE(space_fixture, "disk space: counts what the log will release, 
   CHECK(log->space().snapshot == log_index{10});
   CHECK(log->space().capacity <= files.capacity());
   CHECK(log->space().capacity > files.capacity() - 200); // the identity file, and the snapshot's trailer
-  const auto pending = fill();
+  auto pending = fill();
   CHECK(log->space().available == 0);
   leave_free(10 * segment_bytes);
   log->write_batch(pending);

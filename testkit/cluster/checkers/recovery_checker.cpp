@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <span>
 
 namespace troupe::testkit {
 
@@ -33,6 +34,16 @@ std::vector<raft::storage_write> split_write(const raft::storage_write& write) {
   for (const auto& entry : write.entries)
     parts.push_back({std::nullopt, nullptr, std::nullopt, {entry}});
   return parts;
+}
+
+/// Applies the recovered hard state and snapshot, if they are among the `later` parts.
+raft::stored_state with_overtaking_parts(actors::memory_storage state,
+                                         std::span<const raft::storage_write> later,
+                                         const raft::stored_state& recovered) {
+  for (const auto& part : later)
+    if (part.hard_state == recovered.hard_state || (part.snapshot && same(part.snapshot, recovered.snapshot)))
+      state.apply(part);
+  return state.load();
 }
 
 std::string describe(const raft::stored_state& state) {
@@ -66,7 +77,7 @@ raft::stored_state read_into_memory(const raft::stored_state& state) {
 
 std::string check_recovered_state(actors::memory_storage durable,
                                   const std::vector<raft::storage_write>& unsynced,
-                                  const raft::stored_state& recovered) {
+                                  const raft::stored_state& recovered, bool was_full) {
   const auto synced = durable.load();
   const auto end = recovered.entries.empty()
                        ? (recovered.snapshot ? recovered.snapshot->last_index : log_index{})
@@ -77,14 +88,16 @@ std::string check_recovered_state(actors::memory_storage durable,
   if (recovered.commit < synced.commit || recovered.commit > std::min(max_commit, end))
     return fmt::format("expected a commit index from {} to {}, recovered {} with last index {}",
                        synced.commit.value, max_commit.value, recovered.commit.value, end.value);
-  if (same(synced, recovered))
-    return {};
+  std::vector<raft::storage_write> parts;
   for (const auto& write : unsynced)
-    for (const auto& part : split_write(write)) {
-      durable.apply(part);
-      if (same(durable.load(), recovered))
-        return {};
-    }
+    std::ranges::move(split_write(write), std::back_inserter(parts));
+  for (std::span later(parts);; later = later.subspan(1)) {
+    if (same(was_full ? with_overtaking_parts(durable, later, recovered) : durable.load(), recovered))
+      return {};
+    if (later.empty())
+      break;
+    durable.apply(later.front());
+  }
   return fmt::format("expected {}, plus up to {} unsynced writes; recovered {}", describe(synced),
                      unsynced.size(), describe(recovered));
 }
