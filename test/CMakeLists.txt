@@ -41,12 +41,16 @@ troupe_test_sources(test_testkit checkers testkit/check/*.cpp app/trace/*_test.c
 troupe_test_sources(test_testkit cluster PRECOMPILE caf
   actors/trace/*.cpp ../app/replica/tracing.cpp app/trace/*.cpp testkit/cluster/*.cpp testkit/cluster/drills/*.cpp
   fuzz/*_fuzz.cpp)
+# In one unit, the specializations must precede the checks of all files.
+set_target_properties(test_testkit_cluster PROPERTIES
+  UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/doctest_printing.hpp\"")
 target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 
 # End-to-end tests of the programs.
 troupe_test(test_programs IO_BOUND
   LIBRARIES troupe_processes troupe_disk troupe_rapidjson
-  RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica c_probe cpp_probe)
+  RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica c_probe cpp_probe
+       user_tests)
 troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.cpp)
 
 # troupe_test_helper(<name> <source> <library>...): a program that takes longer to optimize than to run.
@@ -57,6 +61,7 @@ function(troupe_test_helper name source)
   troupe_link_libraries_first(${name})
 endfunction()
 troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
+troupe_test_helper(user_tests app/user_tests.cpp troupe_testkit troupe_test_support)
 
 # Replicas for virtual time. They lack troupe_options, because a sanitized program runs only on real time.
 # CMake has one PCH extension for all languages, which a C compiler of another family would overwrite.

@@ -55,8 +55,9 @@ bool disk_log::verify_identity(const log_identity& identity) {
     return false;
   const auto found = read_identity(files_);
   if (found.self != identity.self)
-    throw disk_error(fmt::format("{}: the log belongs to replica {}, not {}", files_.path_of(identity_name),
-                                 to_string(found.self), to_string(identity.self)));
+    throw disk_error(
+        fmt::format("{}: the log belongs to replica {}, not {}; each replica needs a directory of its own",
+                    files_.path_of(identity_name), to_string(found.self), to_string(identity.self)));
   if (found.cluster != identity.cluster)
     throw disk_error(fmt::format("{}: the log has initial members {}, not {}", files_.path_of(identity_name),
                                  format_members(found.cluster), format_members(identity.cluster)));

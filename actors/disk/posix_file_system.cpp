@@ -181,7 +181,9 @@ void posix_file_system::lock() {
       break;
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
-  const auto error = errno == EWOULDBLOCK ? "another process uses this directory" : std::strerror(errno);
+  const auto error = errno == EWOULDBLOCK
+                         ? "another process uses this directory; each replica needs a directory of its own"
+                         : std::strerror(errno);
   ::close(lock_);
   ::close(directory_descriptor_);
   throw disk_error(fmt::format("{}: {}", directory_, error));

@@ -248,6 +248,7 @@ std::optional<std::string> exactly_once::apply(const command& cmd, const apply_c
   if (const auto* const cached = find_applied(ctx.request))
     return cached->reply;
   time_ = ctx.time;
+  const running_command running(cmd);
   auto reply = inner_->apply(cmd, ctx);
   const auto& [client, mid] = ctx.request;
   const auto found = index_.find(client);

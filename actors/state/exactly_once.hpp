@@ -4,6 +4,7 @@
 
 #include "actors/state/options.hpp"
 #include "actors/state/reply_cache.hpp"
+#include "actors/state/running_command.hpp"
 #include "protocol/state_machine.hpp"
 
 #include <algorithm>
@@ -38,12 +39,18 @@ class exactly_once : public snapshottable {
   std::size_t session_count() const { return sessions_.size(); }
   state_machine& inner() const { return *inner_; }
 
-  bool is_read(const command& cmd) const { return inner_->is_read(cmd); }
+  bool is_read(const command& cmd) const {
+    const running_command running(cmd);
+    return inner_->is_read(cmd);
+  }
   /// Executes the command unless it is a duplicate, and returns its reply. Returns nullopt for a duplicate
   /// whose reply was too large to cache.
   std::optional<std::string> apply(const command& cmd, const apply_context& ctx);
   /// Executes a read. The state machine sees at least the log time of the last request that it has applied.
-  std::string read(const command& cmd, wall_time now) { return inner_->read(cmd, std::max(now, time_)); }
+  std::string read(const command& cmd, wall_time now) {
+    const running_command running(cmd);
+    return inner_->read(cmd, std::max(now, time_));
+  }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;

@@ -6,6 +6,6 @@ troupe_library(troupe_trace_recorder INSTALL
 
 # What a server does not need: the trace reader, and the traced form of a course replica's entries.
 troupe_library(troupe_trace INSTALL
-  SOURCES client_records.cpp clock_alignment.cpp reader.cpp timeline.cpp traced_request.cpp
+  SOURCES client_records.cpp clock_alignment.cpp derived_records.cpp reader.cpp runs.cpp timeline.cpp traced_request.cpp
   PUBLIC troupe_trace_recorder troupe_json
   PRIVATE $<BUILD_INTERFACE:troupe_rapidjson>)

@@ -102,10 +102,10 @@ std::vector<value> replies_in(const trace_record& record) {
 }
 
 command read_command(const value& args) {
-  std::vector<std::string_view> views;
+  std::vector<std::string> words;
   for (const auto& arg : args.items)
-    views.push_back(arg.text);
-  return command(views);
+    words.push_back(arg.bytes());
+  return command(std::vector<std::string_view>(words.begin(), words.end()));
 }
 
 } // namespace troupe::trace

@@ -3,6 +3,8 @@
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
+#include <charconv>
+#include <cmath>
 #include <fmt/format.h>
 #include <xxhash.h>
 
@@ -25,9 +27,31 @@ std::uint64_t sampled_hash(std::string_view text) {
   return XXH3_64bits_digest(&state);
 }
 
+constexpr std::size_t escape_length = 4;
+
+/// Returns the byte for which the escape at the start of `text` stands, if there is one.
+std::optional<char> leading_escape(std::string_view text) {
+  unsigned byte = 0;
+  if (text.size() >= escape_length && text.starts_with("\\x"))
+    std::from_chars(text.data() + 2, text.data() + escape_length, byte, 16);
+  return byte >= 0x80 || byte == '\\' ? std::optional(static_cast<char>(byte)) : std::nullopt;
+}
+
+std::string escape_bytes(std::string_view text) {
+  const bool is_valid = is_utf8(text);
+  std::string escaped;
+  for (; !text.empty(); text.remove_prefix(1))
+    if (const auto byte = static_cast<unsigned char>(text.front());
+        (byte >= 0x80 && !is_valid) || leading_escape(text))
+      escaped += fmt::format("\\x{:02x}", byte);
+    else
+      escaped += text.front();
+  return escaped;
+}
+
 /// Copies only the prefix, because the text may be an entire snapshot.
 std::string truncate_text(std::string_view text) {
-  const auto prefix = to_utf8(text.substr(0, utf8_boundary(text, max_text_bytes)));
+  const auto prefix = text.substr(0, utf8_boundary(text, max_text_bytes));
   return fmt::format("{}...({} bytes, {:x})", prefix, text.size(), sampled_hash(text));
 }
 
@@ -55,10 +79,28 @@ void printer<raft::entry_data>::print_members(unpacker& in, json_writer& writer)
 
 void write_text(json_writer& writer, std::string_view text) {
   if (text.size() > max_text_bytes)
-    return writer.string(truncate_text(text));
-  if (is_utf8(text))
+    return writer.string(escape_bytes(truncate_text(text)));
+  if (is_utf8(text) && text.find("\\x") == text.npos)
     return writer.string(text);
-  writer.string(to_utf8(text)); // values and malformed messages can contain arbitrary bytes
+  writer.string(escape_bytes(text));
+}
+
+std::string bytes_of(std::string_view traced) {
+  std::string bytes;
+  while (!traced.empty()) {
+    const auto escaped = leading_escape(traced);
+    bytes += escaped.value_or(traced.front());
+    traced.remove_prefix(escaped ? escape_length : 1);
+  }
+  return bytes;
+}
+
+void write_sentence(json_writer& writer, std::string_view text) {
+  writer.string(to_utf8(text.size() > max_text_bytes ? truncate_text(text) : text));
+}
+
+void write_real(json_writer& writer, double value) {
+  std::isfinite(value) ? writer.real(value) : writer.string(fmt::to_string(value));
 }
 
 // Strings are prefixed with 2 * size, plus 1 if they are already truncated.
@@ -81,7 +123,7 @@ void unpacker::print_text(json_writer& writer) {
   if (size % 2 == 0)
     write_text(writer, text);
   else
-    writer.string(text);
+    writer.string(escape_bytes(text));
 }
 
 } // namespace troupe::trace

@@ -98,8 +98,15 @@ class packer {
 using json::json_writer;
 
 /// Writes a JSON string. A long one is truncated and followed by its length and hash, to keep distinct
-/// strings distinguishable. In invalid UTF-8, non-ASCII bytes become question marks.
+/// strings distinguishable. In invalid UTF-8, non-ASCII bytes are written like `\x80`. A backslash that could
+/// be taken for such an escape is written as `\x5c`.
 void write_text(json_writer& writer, std::string_view text);
+/// Returns the bytes that `write_text` was given, unless it has truncated them.
+std::string bytes_of(std::string_view traced);
+/// Like `write_text`, for a sentence that is only shown. It leaves backslashes as they are.
+void write_sentence(json_writer& writer, std::string_view text);
+/// Writes a number. JSON has none for infinity and NaN, so those become strings.
+void write_real(json_writer& writer, double value);
 
 /// Reads values in the order in which a packer wrote them.
 class unpacker {
@@ -157,6 +164,8 @@ struct printer {
       writer.boolean(in.raw<bool>());
     } else if constexpr (is_named_enum) {
       writer.string(to_string(in.raw<T>()));
+    } else if constexpr (std::is_floating_point_v<T>) {
+      write_real(writer, static_cast<double>(in.raw<T>()));
     } else if constexpr (std::is_unsigned_v<T>) {
       writer.number(in.raw<T>());
     } else if constexpr (std::is_signed_v<T>) {

@@ -193,6 +193,8 @@ std::uint64_t value::number() const {
   return result;
 }
 
+std::string value::bytes() const { return bytes_of(text); }
+
 std::string value::print() const {
   const auto braced = [](const value& node) {
     return node.members.empty() ? node.print() : fmt::format("{{{}}}", node.print());

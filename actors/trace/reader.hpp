@@ -26,6 +26,7 @@ struct value {
   const value& operator[](std::string_view name) const;
   bool has(std::string_view name) const;
   std::uint64_t number() const; ///< 0 if not a number
+  std::string bytes() const;    ///< of a string, without the escapes of bytes that are not UTF-8
   /// Formats the value for humans, as `name=value` pairs.
   std::string print() const;
 };
@@ -42,7 +43,7 @@ enum class event_kind { message, network, note };
 /// One line of a trace. Times are in nanoseconds.
 struct trace_record {
   event_kind kind = event_kind::note;
-  /// `message`, `network`, or a note: start, begin, crash, pause, resume, fault, violation, end
+  /// `message`, `network`, or a note, such as start, crash, fault or violation
   std::string event;
   std::uint64_t id = 0;
   std::uint64_t cause = 0; ///< 0 if unknown
@@ -61,8 +62,11 @@ struct trace_record {
   std::string text;        ///< notes only
   std::string content;     ///< message records: the fields, as JSON
   std::string raft;        ///< changed fields of the Raft state, as JSON; empty if none
-  std::size_t line = 0;
+  std::size_t line = 0;    ///< 0 if the timeline has derived the record
   std::size_t file = 0;
+
+  /// Whether `replica` has no known role from here on: it has crashed or exited, or its trace ends.
+  bool ends_role() const { return event == "crash" || event == "exit" || event == "unknown"; }
 };
 
 /// Parses `trace_record::content` or `trace_record::raft`. Returns an empty value for invalid JSON.
@@ -98,6 +102,9 @@ struct recording {
   /// Location and cause of the error that stopped parsing; empty if there was none.
   std::string parse_error;
   bool complete = false; ///< the file has an `end` record
+
+  /// The time of the last record, or `start_time`. A timeline takes the records of its files.
+  std::int64_t end_time() const;
 };
 
 /// The input is not a valid trace. `what()` is a one-line message.
@@ -116,6 +123,19 @@ trace_record read_line(std::string_view line);
 /// has one file. A real run has one cluster and at most one simulator, which starts first.
 std::string check_same_run(const std::vector<recording>& files);
 
+/// Divides the files of replica processes into runs by their overlapping lifetimes, in the order in which
+/// those began. Files that include a simulator's, or have different clocks, stay together.
+std::vector<std::vector<recording>> group_into_runs(std::vector<recording> files);
+
+/// Lists the files that replicas have written with `TROUPE_TRACE=prefix`: PREFIX.ID and PREFIX.ID.NUMBER,
+/// sorted.
+std::vector<std::string> replica_trace_paths(const std::string& prefix);
+
+/// Returns the records that replica processes cannot write themselves, without ids: `unknown` where a file
+/// ends before its run does and shows no exit, and, without a simulator's file, a `network` record for each
+/// peer message that is known not to have arrived. The times and ids of the files must be comparable.
+std::vector<trace_record> derive_records(const std::vector<recording>& files);
+
 /// Converts all timestamps to the first file's clock, assuming that the minimum delay between two nodes is
 /// symmetric.
 void align_clocks(std::vector<recording>& files);
@@ -126,7 +146,8 @@ std::string missing_members(const std::vector<recording>& files);
 /// All records of one run in order, with their causal links.
 class timeline {
  public:
-  /// Merges the files by time, and matches sends to receives across processes by message content.
+  /// Merges the files by time, adds what `derive_records` finds, and matches sends to receives across
+  /// processes by message content.
   explicit timeline(std::vector<recording> files);
 
   const std::vector<recording>& files() const { return files_; }

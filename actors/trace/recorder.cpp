@@ -3,12 +3,14 @@
 #include "actors/json/writer.hpp"
 #include "actors/trace/content.hpp"
 #include "actors/trace/context.hpp"
+#include "protocol/utf8.hpp"
 
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
 #include <fcntl.h>
+#include <filesystem>
 #include <fmt/format.h>
 #include <stdexcept>
 #include <utility>
@@ -25,7 +27,7 @@ std::string format(const header& metadata) {
   writer.member("program", metadata.program);
   writer.member("mode", metadata.mode);
   if (!metadata.scenario.empty())
-    writer.member("scenario", metadata.scenario);
+    writer.member("scenario", to_utf8(metadata.scenario));
   if (!metadata.replica.empty())
     writer.member("replica", metadata.replica);
   writer.key("replicas");
@@ -43,7 +45,7 @@ std::string format(const header& metadata) {
   writer.number(metadata.start_time.since_start.count());
   if (!metadata.clock.empty())
     writer.member("clock", metadata.clock);
-  writer.member("command", metadata.command);
+  writer.member("command", to_utf8(metadata.command));
   writer.end_object();
   return line += '\n';
 }
@@ -180,12 +182,25 @@ std::FILE* open_for_writing(const std::string& path, file_sink::open_mode mode) 
   return ::fdopen(descriptor, "wb");
 }
 
+/// Changes `path` to the one that it has opened, or has failed to open.
+std::FILE* open_numbered(std::string& path) {
+  const auto first = path;
+  std::error_code ignored;
+  if (std::filesystem::exists(path, ignored) && !std::filesystem::is_regular_file(path, ignored))
+    return open_for_writing(path, file_sink::open_mode::overwrite);
+  for (std::size_t number = 2;; ++number) {
+    if (auto* const file = open_for_writing(path, file_sink::open_mode::exclusive); file || errno != EEXIST)
+      return file;
+    path = fmt::format("{}.{}", first, number);
+  }
+}
+
 } // namespace
 
 file_sink::file_sink(const std::string& path, const header& metadata, open_mode mode)
-    : path_(path), file_(open_for_writing(path, mode)) {
+    : path_(path), file_(mode == open_mode::numbered ? open_numbered(path_) : open_for_writing(path, mode)) {
   if (!file_)
-    throw std::runtime_error(fmt::format("{}: {}", path, std::strerror(errno)));
+    throw std::runtime_error(fmt::format("{}: {}", path_, std::strerror(errno)));
   std::setvbuf(file_.get(), nullptr, _IONBF, 0); // writes are already batched
   error_ = write_text_to_file(format(metadata));
   writer_ = std::thread([this] { writer_loop(); });
@@ -389,8 +404,8 @@ void recorder::record_event(const network_event& event, instant at) {
   current.actor = "transport";
 }
 
-void recorder::record_event(std::string_view event, std::string_view replica, std::string_view text,
-                            instant at, const context& origin) {
+void recorder::record_note(std::string_view event, std::string_view replica, std::string_view text,
+                           instant at, std::string_view content, const context& origin) {
   std::string line;
   json_writer writer(line);
   writer.start_object();
@@ -408,8 +423,10 @@ void recorder::record_event(std::string_view event, std::string_view replica, st
   if (!replica.empty())
     writer.member("replica", replica);
   writer.key("text");
-  write_text(writer, text);
+  write_sentence(writer, text);
   writer.end_object();
+  if (!content.empty())
+    line.insert(line.size() - 1, fmt::format(R"(,"content":{})", content));
   write(line_record(line).bytes());
 }
 

@@ -145,8 +145,11 @@ class memory_sink : public sink {
 /// They block if the queue exceeds its memory limit.
 class file_sink : public sink {
  public:
-  enum class open_mode { overwrite, exclusive };
-  /// @param mode  `exclusive` fails if the path exists; use it for predictable file names
+  enum class open_mode {
+    overwrite,
+    exclusive, ///< fails if the path exists; use it for predictable file names
+    numbered   ///< if the path is a regular file, takes the first free one of PATH.2, PATH.3 and so on
+  };
   /// @throws std::runtime_error with a one-line message containing the path
   file_sink(const std::string& path, const header& metadata, open_mode mode = open_mode::overwrite);
   ~file_sink() override;
@@ -155,6 +158,7 @@ class file_sink : public sink {
   void flush() override;
   /// The first write error, or an empty string. Call after `flush`.
   std::string error() const;
+  const std::string& path() const { return path_; }
 
  private:
   struct closer {
@@ -232,12 +236,14 @@ class recorder {
   /// Records a network event and makes it the current cause, which links the delivery to it.
   void record_event(const network_event& event, instant at);
   /// Records an annotation without a cause, such as a process start or a fault.
-  void record_event(std::string_view event, std::string_view replica, std::string_view text, instant at) {
-    record_event(event, replica, text, at, {});
+  /// @param content  a JSON object, or empty
+  void record_event(std::string_view event, std::string_view replica, std::string_view text, instant at,
+                    std::string_view content = {}) {
+    record_note(event, replica, text, at, content, {});
   }
   /// Records an invariant violation, caused by the current trace context.
   void record_violation(std::string_view replica, std::string_view text, instant at) {
-    record_event("violation", replica, text, at, current);
+    record_note("violation", replica, text, at, {}, current);
   }
   /// Records the message that this thread is still handling. Call before aborting, or the message that caused
   /// the violation would be missing.
@@ -247,8 +253,8 @@ class recorder {
 
  private:
   void write_to_sink(std::string_view records);
-  void record_event(std::string_view event, std::string_view replica, std::string_view text, instant at,
-                    const context& origin);
+  void record_note(std::string_view event, std::string_view replica, std::string_view text, instant at,
+                   std::string_view content, const context& origin);
 
   std::atomic<std::uint32_t> recording_{0};
   std::uint32_t last_recording_ = 0;

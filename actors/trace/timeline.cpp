@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 #include <map>
 #include <set>
+#include <utility>
 
 namespace troupe::trace {
 
@@ -24,60 +25,19 @@ std::string message_key(const std::string& from, const value& message) {
   return from + ' ' + message.print();
 }
 
-std::string check_same_run(const std::vector<recording>& files) {
-  if (files.size() < 2)
-    return {};
-  const recording* simulator = nullptr;
-  const recording* first = nullptr; // the first file that lists its cluster members
-  for (const auto& file : files) {
-    if (file.mode != "real")
-      return fmt::format("{}: a virtual-time trace cannot be merged with other files", file.path);
-    if (file.replica.empty() && simulator)
-      return fmt::format("{}: is from a different run than {}: both are simulator traces", file.path,
-                         simulator->path);
-    if (file.replica.empty())
-      simulator = &file;
-    if (!first && !file.members.empty())
-      first = &file;
-  }
-  for (const auto& file : files) {
-    if (simulator && !file.replica.empty() && file.start_time < simulator->start_time)
-      return fmt::format("{}: is from a different run than {}, which began later", file.path,
-                         simulator->path);
-    if (first && !file.members.empty() && file.members != first->members)
-      return fmt::format("{}: is from a different run than {}: its cluster is {}, not {}", file.path,
-                         first->path, fmt::join(file.members, " "), fmt::join(first->members, " "));
-  }
-  if (simulator && first && simulator->replicas != first->members.size())
-    return fmt::format("{}: is from a different run than {}: its cluster is {}, not {} replicas", first->path,
-                       simulator->path, fmt::join(first->members, " "), simulator->replicas);
-  return {};
-}
-
-std::string missing_members(const std::vector<recording>& files) {
-  std::set<std::string> missing;
-  for (const auto& file : files)
-    missing.insert(file.members.begin(), file.members.end());
-  for (const auto& file : files)
-    missing.erase(file.replica);
-  return fmt::format("{}", fmt::join(missing, ", "));
-}
-
 timeline::timeline(std::vector<recording> files) : files_(std::move(files)) {
   align_clocks(files_);
   merge_records();
   // The simulator writes violations and some output of foreign replicas later than they occur.
   const auto is_message = [](const trace_record& record) { return record.kind == event_kind::message; };
   if (files_.size() > 1 || std::none_of(records_.begin(), records_.end(), is_message))
-    std::stable_sort(records_.begin(), records_.end(), [](const trace_record& a, const trace_record& b) {
-      return a.begin < b.begin || (a.begin == b.begin && a.file == b.file && a.line < b.line);
-    });
+    std::ranges::stable_sort(records_, {}, &trace_record::begin);
   for (std::size_t i = 0; i < records_.size(); ++i)
     if (records_[i].id != 0)
       by_id_.emplace(records_[i].id, i);
   const bool has_network_causes =
       std::any_of(records_.begin(), records_.end(), [](const trace_record& record) {
-        return record.kind == event_kind::network && record.cause != 0;
+        return record.kind == event_kind::network && record.cause != 0 && record.line != 0;
       });
   if (!has_network_causes)
     link_processes();
@@ -96,16 +56,21 @@ void timeline::merge_records() {
   std::size_t count = 0;
   for (const auto& file : files_)
     count += file.records.size();
-  records_.reserve(count);
   for (std::size_t file_index = 0; file_index < files_.size(); ++file_index) {
     const auto base = file_index * ids_per_file;
     for (auto& record : files_[file_index].records) {
       record.file = file_index;
       record.id += record.id == 0 ? 0 : base;
       record.cause += record.cause == 0 ? 0 : base;
-      records_.push_back(std::move(record));
     }
-    files_[file_index].records.clear();
+  }
+  auto derived = derive_records(files_);
+  records_.reserve(count + derived.size());
+  for (auto& file : files_)
+    std::ranges::move(std::exchange(file.records, {}), std::back_inserter(records_));
+  for (auto id = files_.size() * ids_per_file; auto& record : derived) {
+    record.id = ++id;
+    records_.push_back(std::move(record));
   }
 }
 

@@ -1,6 +1,7 @@
 // troupe-check trace: checks a trace for Raft invariant violations and for linearizability.
 
 #include "app/check/command.hpp"
+#include "app/trace_input.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/client_history.hpp"
@@ -17,17 +18,9 @@ namespace troupe::check {
 namespace {
 
 struct trace_options {
-  std::vector<std::string> files;
+  app::trace_input input;
   double time_limit_s = 10;
 };
-
-trace::recording read_recording(const std::string& path) {
-  try {
-    return trace::read(app::read_file(path), path);
-  } catch (const trace::read_error& error) {
-    throw usage_error(fmt::format("{}: {}", path, error.what()));
-  }
-}
 
 /// Prints the time relative to `start_time`, like the other trace tools.
 std::string describe(const trace::trace_record& record, std::int64_t start_time) {
@@ -141,20 +134,9 @@ exit_status check_network(const trace::timeline& merged, double limit_s) {
 }
 
 exit_status check_traces(const trace_options& options) {
-  app::reject_duplicate_inputs(options.files);
-  std::vector<trace::recording> files;
-  bool corrupt = false;
-  for (const auto& path : options.files) {
-    files.push_back(read_recording(path));
-    if (!files.back().parse_error.empty())
-      fmt::print("{}: {}\n", path, files.back().parse_error);
-    else if (!files.back().complete)
-      fmt::print("{}: no end record: the process was killed or is still running\n", path);
-    corrupt = corrupt || !files.back().parse_error.empty();
-  }
-  if (const auto reason = trace::check_same_run(files); !reason.empty())
-    throw usage_error(reason);
-  const trace::timeline merged(std::move(files));
+  const auto merged = options.input.read(stdout);
+  const bool corrupt =
+      std::ranges::any_of(merged.files(), [](const auto& file) { return !file.parse_error.empty(); });
   if (trace::lacks_server_replay(merged))
     throw app::server_tools_error("a server's trace", "trace");
   const bool has_actors = std::ranges::any_of(
@@ -171,10 +153,7 @@ void add_trace_command(CLI::App& app, exit_status& status) {
   auto* command = app.add_subcommand("trace", "Checks the traces of a run against the Raft invariants");
   command->footer("Exit status: 0 if all invariants hold, 1 for a violation, 2 if the verdict is unknown, 3 "
                   "for unreadable input or a usage error.");
-  command
-      ->add_option("files", options->files,
-                   "Traces of one run (one per process, or one for the cluster); - reads standard input")
-      ->required();
+  options->input.add_options(*command);
   command
       ->add_option("--time-limit", options->time_limit_s,
                    "Time limit of the linearizability check in seconds; if exceeded, the verdict is unknown")

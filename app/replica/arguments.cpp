@@ -1,6 +1,6 @@
 #include "app/replica/arguments.hpp"
 
-#include "app/command_line.hpp"
+#include "app/replication_option.hpp"
 
 #include <fmt/format.h>
 
@@ -83,7 +83,7 @@ std::variant<datagram_port, unix_path> parse_simulator_address(std::vector<std::
 }
 
 /// The command line that reproduces this run: always with --seed, and without --trace.
-std::string replay_command(int argc, char** argv, std::uint64_t seed) {
+std::string replay_command(int argc, char** argv, const raft::options& options) {
   std::string text = "troupe-replica";
   bool has_seed = false;
   for (int i = 1; i < argc; ++i) {
@@ -94,7 +94,9 @@ std::string replay_command(int argc, char** argv, std::uint64_t seed) {
     else if (!arg.starts_with("--trace="))
       text += fmt::format(" {}", arg);
   }
-  return has_seed ? text : fmt::format("{} --seed {}", text, seed);
+  if (text.find(" --replication") == text.npos)
+    text += replication_argument(options.replication);
+  return has_seed ? text : fmt::format("{} --seed {}", text, options.seed);
 }
 
 } // namespace
@@ -149,8 +151,9 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
                  "the replica must not restart with the same id")
       ->envname("TROUPE_DATA");
   app.add_option("--trace", trace,
-                 "trace every actor message to this file, for troupe-trace; see also --trace-memory")
-      ->envname("TROUPE_TRACE"); // lets a simulator enable tracing without knowing the replica's options
+                 "trace every actor message to this file, or to FILE.2 and so on if it exists. With "
+                 "TROUPE_TRACE=PREFIX in the environment, the default is PREFIX.ID");
+  add_replication_option(app, raft.replication);
   app.add_option("--trace-memory", trace_memory_mib,
                  "size of the in-memory trace buffer, MiB; dumped to TMPDIR on SIGUSR1 or an invariant "
                  "violation; 0: disabled")
@@ -165,6 +168,10 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   // Do not silently fall back to memory when the user intended durability.
   if (const char* from_env = std::getenv("TROUPE_DATA"); from_env && *from_env == '\0' && data_dir.empty())
     throw std::invalid_argument("TROUPE_DATA is empty: set it to a directory, or unset it");
+  // A course's simulator passes no options, and gives all replicas the same environment.
+  const char* const prefix = trace.empty() ? std::getenv("TROUPE_TRACE") : nullptr;
+  if (prefix)
+    trace = prefix;
   if (trace == "-")
     throw std::invalid_argument("--trace requires a file, not standard output");
   if (args.empty())
@@ -174,6 +181,8 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   if (const auto error = validate_options(raft))
     throw std::invalid_argument(*error);
   auto directory = json::directory(args[0], {args.begin() + 1, args.end()});
+  if (prefix && !trace.empty())
+    trace += '.' + to_string(directory.self());
   const std::map<std::string, actors::log_level> levels{{"error", actors::log_level::error},
                                                         {"warning", actors::log_level::warning},
                                                         {"info", actors::log_level::info},
@@ -186,7 +195,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
                            data_dir,
                            trace,
                            trace_memory_mib,
-                           replay_command(argc, argv, raft.seed),
+                           replay_command(argc, argv, raft),
                            threads};
 }
 

@@ -193,6 +193,8 @@ int serve(const replica_arguments& args) {
            fmt::format("troupe-replica {}, peers: {}, transport: {}, {}", version,
                        args.directory.members().size() - 1, to_string(transport->kind()),
                        args.data_dir.empty() ? "in-memory storage" : "data directory: " + args.data_dir));
+  if (!tracer.path().empty())
+    host.log(log_level::info, "tracing to " + tracer.path());
   simulator_transport simulator(args, *transport, host);
   std::optional<actors::threaded_system> threads;
   if (args.threads > 0)

@@ -18,18 +18,21 @@ instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 } // namespace
 
 tracing::tracing(const replica_arguments& args)
-    : id_(to_string(args.directory.self())), path_(args.trace),
-      enabled_(!path_.empty() || args.trace_memory_mib > 0), header_{.program = std::string(version),
-                                                                     .mode = "real",
-                                                                     .scenario = "",
-                                                                     .seed = args.raft.seed,
-                                                                     .command = args.command,
-                                                                     .replica = id_,
-                                                                     .replicas =
-                                                                         args.directory.members().size(),
-                                                                     .start_time = now(),
-                                                                     .members = args.directory.members()},
-      file_(path_.empty() ? std::nullopt : std::optional<trace::file_sink>(std::in_place, path_, header_)),
+    : id_(to_string(args.directory.self())),
+      enabled_(!args.trace.empty() || args.trace_memory_mib > 0), header_{.program = std::string(version),
+                                                                          .mode = "real",
+                                                                          .scenario = "",
+                                                                          .seed = args.raft.seed,
+                                                                          .command = args.command,
+                                                                          .replica = id_,
+                                                                          .replicas =
+                                                                              args.directory.members().size(),
+                                                                          .start_time = now(),
+                                                                          .members =
+                                                                              args.directory.members()},
+      file_(args.trace.empty() ? std::nullopt
+                               : std::optional<trace::file_sink>(std::in_place, args.trace, header_,
+                                                                 trace::file_sink::open_mode::numbered)),
       ring_(file_ ? 1 : std::max<std::size_t>(1, args.trace_memory_mib << 20U)),
       recorder_(file_ ? static_cast<trace::sink&>(*file_) : ring_) {
   recorder_.record_event("start", id_, "", now());
@@ -41,21 +44,21 @@ std::string tracing::dump() {
   if (file_) {
     recorder_.flush();
     const auto error = file_->error();
-    return error.empty() ? fmt::format("trace written to {}", path_)
+    return error.empty() ? fmt::format("trace written to {}", path())
                          : fmt::format("cannot write the trace: {}", error);
   }
   try {
     std::string records;
     recorder_.with_sink_locked([&] { records = ring_.records(); });
-    const auto path =
+    const auto dump_path =
         (temp_directory_path() / fmt::format("troupe-{}-{}-{}.jsonl", id_, ::getpid(), ++dump_count_))
             .string();
-    trace::file_sink file(path, header_, trace::file_sink::open_mode::exclusive);
+    trace::file_sink file(dump_path, header_, trace::file_sink::open_mode::exclusive);
     file.write(records);
     trace::recorder(file).end(now());
     const auto error = file.error();
     if (error.empty())
-      return fmt::format("trace buffer dumped to {}", path);
+      return fmt::format("trace buffer dumped to {}", dump_path);
     throw usage_error(error);
   } catch (const std::exception& exception) {
     return fmt::format("cannot dump the trace buffer: {}", exception.what());
@@ -70,6 +73,7 @@ void tracing::record_violation(const std::string& message) {
 std::string tracing::finish() {
   if (!file_)
     return {};
+  recorder_.record_event("exit", id_, "", now());
   recorder_.end(now());
   return file_->error();
 }

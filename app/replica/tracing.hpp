@@ -16,6 +16,9 @@ class tracing {
   /// Null if tracing is disabled.
   trace::recorder* recorder() { return enabled_ ? &recorder_ : nullptr; }
 
+  /// The trace file; empty if there is none.
+  std::string path() const { return file_ ? file_->path() : ""; }
+
   /// Writes buffered records to disk. Returns a log message with the file name or the error.
   std::string dump();
   /// Records an invariant violation just before the process exits.
@@ -25,7 +28,6 @@ class tracing {
 
  private:
   std::string id_;
-  std::string path_;
   bool enabled_;
   trace::header header_;
   std::optional<trace::file_sink> file_;

@@ -118,6 +118,7 @@ void add_replica_options(CLI::App& app, options& opts) {
                  "wrong or unsure")
       ->type_name("FILE")
       ->needs("--replica");
+  app::add_replication_option(app, opts.replication);
   app.add_option_function<double>(
          "--shrink-time",
          [&opts](double seconds) {
@@ -137,6 +138,10 @@ void complete_replica_options(const CLI::App& app, options& opts) {
     throw usage_error("--shrink-time requires --shrink");
   if (!opts.protocol_argument.empty())
     opts.protocol = diagnosis::parse_protocol(app::read_file(opts.protocol_argument), opts.protocol_argument);
+  if (opts.replication == raft::replication_mode::all_followers) // replica processes inherit it
+    ::setenv("TROUPE_REPLICATION", "all", 1);
+  else
+    ::unsetenv("TROUPE_REPLICATION");
   const fs::path replica = is_default ? default_replica() : fs::path(opts.replica_argument);
   opts.replica = opts.mode == run_mode::actors ? replica.string() : check_executable(replica);
   if (opts.mode == run_mode::virtual_processes && app.count("--jobs") == 0)

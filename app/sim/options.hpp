@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/json/transport.hpp"
-#include "app/command_line.hpp"
+#include "app/replication_option.hpp"
 #include "app/sim/runs/run_result.hpp"
 
 #include <array>
@@ -32,6 +32,7 @@ struct options {
   std::string replica_argument;  ///< as given with --replica; empty for troupe-replica
   std::string protocol_argument; ///< the path given with --protocol, or empty
   diagnosis::protocol protocol;  ///< the roles in that file
+  raft::replication_mode replication = raft::replication_mode::minimal_quorum;
   std::optional<std::uint64_t> seed;
   std::size_t runs = 1;
   std::size_t jobs = 1;
@@ -52,7 +53,7 @@ struct options {
 
 using app::usage_error;
 
-/// Adds --replica, --transport, --protocol and --shrink-time, which several commands have.
+/// Adds --replica, --transport, --protocol, --replication and --shrink-time, which several commands have.
 void add_replica_options(CLI::App& app, options& opts);
 /// Call after parsing, with `mode` set. Checks the replica and, without --jobs, uses several cores for
 /// processes on virtual time. Throws usage_error.

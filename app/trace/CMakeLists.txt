@@ -12,7 +12,7 @@ troupe_library(troupe_trace_program PRECOMPILE cli
     record_source.cpp
     show.cpp
     stats.cpp
-  PRIVATE troupe_trace_check troupe_trace_export troupe_web troupe_command_line troupe_rapidjson)
+  PRIVATE troupe_trace_check troupe_trace_export troupe_web troupe_trace_input troupe_rapidjson)
 troupe_program(trace)
 
 add_subdirectory(export)

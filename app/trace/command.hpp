@@ -2,7 +2,7 @@
 // Helpers shared by the subcommands of troupe-trace.
 
 #include "actors/trace/reader.hpp"
-#include "app/command_line.hpp"
+#include "app/trace_input.hpp"
 
 #include <string>
 #include <vector>
@@ -12,9 +12,6 @@ namespace troupe::trace_app {
 enum exit_status { success = 0, not_found = 1, bad_input = 2 };
 
 using app::usage_error;
-
-/// Reads and merges trace files, reporting corruption on stderr. Throws usage_error.
-trace::timeline read_timeline(const std::vector<std::string>& paths);
 
 /// Formats a time since the start of the run in seconds: `1.234567`.
 std::string format_seconds(std::int64_t ns);

@@ -24,26 +24,6 @@ std::string describe_foreign(const trace::trace_record& record) {
 
 } // namespace
 
-trace::timeline read_timeline(const std::vector<std::string>& paths) {
-  app::reject_duplicate_inputs(paths);
-  std::vector<trace::recording> files;
-  for (const auto& path : paths) {
-    try {
-      files.push_back(trace::read(app::read_file(path), path));
-    } catch (const trace::read_error& error) {
-      throw usage_error(fmt::format("{}: {}", path, error.what()));
-    }
-    if (!files.back().parse_error.empty())
-      fmt::print(stderr, "{}: {}: {}\n", app::program_name(), path, files.back().parse_error);
-    else if (!files.back().complete)
-      fmt::print(stderr, "{}: {}: no end record: the process was killed or is still running\n",
-                 app::program_name(), path);
-  }
-  if (const auto reason = trace::check_same_run(files); !reason.empty())
-    throw usage_error(reason);
-  return trace::timeline(std::move(files));
-}
-
 std::string format_seconds(std::int64_t ns) {
   const auto us = (std::abs(ns) + 500) / 1000; // same rounding as the HTML report and troupe-sim
   return fmt::format("{}{}.{:06}", ns < 0 ? "-" : "", us / 1'000'000, us % 1'000'000);

@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <utility>
 
 namespace troupe::trace_app {
 
@@ -33,7 +34,7 @@ struct explain_options {
   std::string id;
   bool is_event = false;
   std::string client;
-  std::vector<std::string> files;
+  app::trace_input input;
 };
 
 std::string format_step(const trace::timeline& timeline, const trace_record& record, std::int64_t since) {
@@ -204,10 +205,41 @@ bool is_ok_reply(const trace_record& record) {
                      [](const auto& reply) { return reply["type"].text == "client_ok"; });
 }
 
+/// Says what became of a request that has no `ok` reply.
+std::string describe_outcome(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
+                             const request_id& request) {
+  std::string rejection; // of the last attempt
+  for (const auto* record : related) {
+    if (!mentions_request(*record, request))
+      continue;
+    if (record->kind == event_kind::network ? trace::is_client_id(record->from)
+                                            : !trace::requests_in(*record).empty())
+      rejection.clear();
+    for (const auto& reply : trace::replies_in(*record))
+      if (request.matches(reply["id"]))
+        rejection = reply.has("leader") ? "redirected to " + reply["leader"].text
+                                        : "rejected: " + reply["reason"].text;
+    if (rejection.empty() && record->type == "fail")
+      rejection = "rejected";
+    if (rejection.empty() && record->type == "redirect")
+      rejection = "redirected to " + trace::parse(record->content)["leader"].text;
+  }
+  if (!rejection.empty())
+    return "the request was " + rejection;
+  const auto& files = timeline.files();
+  const bool is_whole =
+      std::ranges::any_of(files, [](const auto& file) { return file.replica.empty() && file.complete; }) ||
+      (trace::missing_members(files).empty() &&
+       std::cmp_equal(std::ranges::count(timeline.records(), "exit", &trace_record::event), files.size()));
+  return is_whole ? "the request was never answered"
+                  : "the files show no reply, but they do not cover the whole run";
+}
+
 /// Shows where an unanswered request was last seen.
-void print_last_seen(const trace::timeline& timeline, const std::vector<const trace_record*>& related) {
+void print_last_seen(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
+                     const request_id& request) {
   const auto* last = related.back();
-  fmt::print("the request was never answered; last event:\n  {}\n",
+  fmt::print("{}; last event:\n  {}\n", describe_outcome(timeline, related, request),
              format_step(timeline, *last, last->begin));
   for (const auto* record : related)
     if (record->kind == event_kind::network && record->outcome != "sent" && record->outcome != "duplicated")
@@ -229,7 +261,7 @@ bool explain_request(const trace::timeline& timeline, const request_id& request)
   for (const auto& attempt : mids)
     print_reply_paths(timeline, related, {attempt, request.client});
   if (std::none_of(related.begin(), related.end(), [](const auto* record) { return is_ok_reply(*record); }))
-    print_last_seen(timeline, related);
+    print_last_seen(timeline, related, {mids.back(), request.client});
   return true;
 }
 
@@ -242,7 +274,7 @@ const trace_record* find_event(const trace::timeline& timeline, std::string_view
 
 /// A number can be both a server's request id and an event id. The request comes first.
 exit_status explain(const explain_options& options) {
-  const auto timeline = read_timeline(options.files);
+  const auto timeline = options.input.read();
   const auto* const event = options.client.empty() ? find_event(timeline, options.id) : nullptr;
   const request_id request{options.id, options.client};
   if (!options.is_event) {
@@ -273,7 +305,7 @@ void add_explain(CLI::App& app, exit_status& status) {
   auto* event = command->add_flag("--event", options->is_event, "The id is that of an event");
   command->add_option("--client", options->client, "The client, if several sent a request with this MID")
       ->excludes(event);
-  command->add_option("files", options->files, "Trace files of one run")->required();
+  options->input.add_options(*command);
   command->callback([options, &status] { status = explain(*options); });
 }
 

@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t write_chunk_bytes = std::size_t{1} << 16U;
 
 struct export_options {
-  std::vector<std::string> files;
+  app::trace_input input;
   std::string to;
   std::string out = "-";
   std::optional<double> from_s;
@@ -94,8 +94,8 @@ void warn_if_files_missing(const export_options& options, const std::string& mis
 exit_status export_trace(const export_options& options) {
   if (exports_history(options) && (options.from_s || options.until_s))
     throw usage_error("--from and --until cannot be used with history: a partial history cannot be checked");
-  app::reject_overwriting_input(options.out, options.files);
-  record_source records(options.files);
+  app::reject_overwriting_input(options.out, options.input.files);
+  record_source records(options.input);
   warn_if_files_missing(options, records.missing_members());
   output out(options.out);
   std::string text;
@@ -129,7 +129,7 @@ void add_export(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<export_options>();
   auto* command = app.add_subcommand("export", "Convert a trace for another tool");
   command->footer("See docs/internals/trace_export.md for how to open each format.");
-  command->add_option("files", options->files, "Trace files of one run (- for stdin)")->required();
+  options->input.add_options(*command);
   command->add_option("--to", options->to, "perfetto, or history for troupe-check")
       ->required()
       ->check(reject_removed_format)

@@ -14,13 +14,13 @@ namespace troupe::trace_app {
 namespace {
 
 struct html_options {
-  std::vector<std::string> files;
+  app::trace_input input;
   std::string output_path;
 };
 
 exit_status html(const html_options& options) {
-  app::reject_overwriting_input(options.output_path, options.files);
-  const auto timeline = read_timeline(options.files);
+  app::reject_overwriting_input(options.output_path, options.input.files);
+  const auto timeline = options.input.read();
   if (trace::lacks_server_replay(timeline)) // the report checks the replies
     throw app::server_tools_error("a report on a server's trace", "html");
   if (options.output_path == "-")
@@ -35,7 +35,7 @@ exit_status html(const html_options& options) {
 void add_html(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<html_options>();
   auto* command = app.add_subcommand("html", "Write an interactive HTML report");
-  command->add_option("files", options->files, "Trace files of one run (- for stdin)")->required();
+  options->input.add_options(*command);
   command->add_option("-o,--out,--output", options->output_path, "Output file (- for stdout)")->required();
   command->callback([options, &status] { status = html(*options); });
 }

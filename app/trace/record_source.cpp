@@ -8,11 +8,11 @@
 
 namespace troupe::trace_app {
 
-record_source::record_source(const std::vector<std::string>& paths) {
-  if (paths.size() == 1) {
-    open(paths.front());
+record_source::record_source(const app::trace_input& input) {
+  if (input.files.size() == 1 && input.run == 0) {
+    open(input.files.front());
   } else {
-    timeline_.emplace(read_timeline(paths));
+    timeline_.emplace(input.read());
     start_time_ = timeline_->start_time();
     missing_members_ = trace::missing_members(timeline_->files());
   }

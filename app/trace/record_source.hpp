@@ -1,7 +1,7 @@
 #pragma once
 // Iterates over the records of one run.
 
-#include "actors/trace/reader.hpp"
+#include "app/trace_input.hpp"
 
 #include <cstdio>
 #include <cstdlib>
@@ -16,7 +16,7 @@ namespace troupe::trace_app {
 class record_source {
  public:
   /// Throws usage_error if a file is unreadable or has no valid header.
-  explicit record_source(const std::vector<std::string>& paths);
+  explicit record_source(const app::trace_input& input);
   record_source(const record_source&) = delete;
   record_source& operator=(const record_source&) = delete;
 

@@ -24,7 +24,7 @@ namespace troupe::trace_app {
 namespace {
 
 struct show_options {
-  std::vector<std::string> files;
+  app::trace_input input;
   trace_app::filter filter;
   bool follow = false;
   bool no_truncate = false;
@@ -86,9 +86,9 @@ bool wait_for_more() {
 
 /// Like tail -f, but stops at the `end` record.
 exit_status follow(const show_options& options) {
-  if (options.files.size() != 1 || options.files.front() == "-")
+  if (options.input.files.size() != 1 || options.input.files.front() == "-")
     throw usage_error("--follow requires exactly one file");
-  const auto& path = options.files.front();
+  const auto& path = options.input.files.front();
   std::ifstream file(path);
   if (!file)
     throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
@@ -133,7 +133,7 @@ exit_status show(const show_options& options) {
     throw usage_error(fmt::format("--from {} is later than --until {}", *from, *to));
   if (options.follow)
     return follow(options);
-  const auto timeline = read_timeline(options.files);
+  const auto timeline = options.input.read();
   for (const auto& file : timeline.files())
     fmt::print("{}: {} {}, seed {}, replay: {}\n", file.path, file.mode,
                file.scenario.empty() ? file.replica : file.scenario, file.seed, file.command);
@@ -157,7 +157,7 @@ std::string check_id(const std::string& text) {
 void add_show(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<show_options>();
   auto* command = app.add_subcommand("show", "Print a trace, one line per event");
-  command->add_option("files", options->files, "Trace files of one run (- for stdin)")->required();
+  options->input.add_options(*command);
   command->add_option("--replica", options->filter.replicas, "Filter by replica or client id, such as 0001")
       ->check(CLI::Validator(check_id, "", "id"));
   command

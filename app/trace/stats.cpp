@@ -20,7 +20,7 @@ namespace {
 using trace::event_kind;
 
 struct stats_options {
-  std::vector<std::string> files;
+  app::trace_input input;
   bool json = false;
 };
 
@@ -73,18 +73,6 @@ void track_leadership(trace_stats& stats, const trace::trace_record& record,
   }
 }
 
-/// The time of a replica's last record, or nullopt if it has no trace file of its own.
-std::optional<std::int64_t> last_record_time(const trace::timeline& timeline, const std::string& replica) {
-  const auto& files = timeline.files();
-  const auto own_file =
-      std::find_if(files.begin(), files.end(), [&](const auto& file) { return file.replica == replica; });
-  const auto index = static_cast<std::size_t>(own_file - files.begin());
-  const auto& records = timeline.records();
-  const auto last = std::find_if(records.rbegin(), records.rend(),
-                                 [&](const auto& record) { return record.file == index; });
-  return last == records.rend() ? std::nullopt : std::optional(last->begin);
-}
-
 /// Foreign replicas record no roles and no handlers, so their messages must do.
 void add_observations(trace_stats& stats, const trace::observed_run& run) {
   std::set<std::uint64_t> terms;
@@ -115,15 +103,11 @@ trace_stats compute_stats(const trace::timeline& timeline) {
         track_leadership(stats, record, terms, campaigns, open_periods);
     } else if (record.kind == event_kind::network) {
       ++stats.links[location_of(record)][fmt::format("{} {}", record.type, record.outcome)];
-    } else if (record.event == "crash" && open_periods.contains(record.replica)) {
+    } else if (record.ends_role() && open_periods.contains(record.replica)) {
       stats.leader_periods[open_periods[record.replica]].to = record.begin;
       open_periods.erase(record.replica);
     }
   }
-  // A killed leader records no role change. If a later leader exists, end its period at its last record.
-  for (const auto& [leader, period] : open_periods)
-    if (const auto last = last_record_time(timeline, leader); last && last < stats.leader_periods.back().from)
-      stats.leader_periods[period].to = *last;
   stats.elections = campaigns.size();
   if (stats.messages.empty())
     add_observations(stats, trace::observed_run(timeline));
@@ -215,10 +199,10 @@ void print_json(trace_stats& stats) {
 void add_stats(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<stats_options>();
   auto* command = app.add_subcommand("stats", "Summarize messages, latencies, elections and mailboxes");
-  command->add_option("files", options->files, "Trace files of one run")->required();
+  options->input.add_options(*command);
   command->add_flag("--json", options->json, "Print JSON");
   command->callback([options, &status] {
-    auto stats = compute_stats(read_timeline(options->files));
+    auto stats = compute_stats(options->input.read());
     options->json ? print_json(stats) : print_text(stats);
     status = success;
   });

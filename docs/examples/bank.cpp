@@ -29,12 +29,25 @@ class bank : public troupe::small_state_machine<bank> {
       if (from < amount)
         return "insufficient funds";
       from -= amount;
+    } else {
+      deposited_ += amount;
     }
     balances_[std::string(cmd[cmd.size() - 2])] += amount;
     return "done";
   }
 
+  /// Says what is wrong, unless the balances add up to the deposits.
+  std::optional<std::string> audit() const {
+    std::uint64_t total = 0;
+    for (const auto& [account, balance] : balances_)
+      total += balance;
+    if (total == deposited_)
+      return std::nullopt;
+    return "the balances add up to " + std::to_string(total) + ", not " + std::to_string(deposited_);
+  }
+
   void save(std::string& out) const {
+    troupe::write_number(out, deposited_);
     troupe::write_number(out, balances_.size());
     for (const auto& [account, balance] : balances_) {
       troupe::write_text(out, account);
@@ -42,6 +55,7 @@ class bank : public troupe::small_state_machine<bank> {
     }
   }
   void load(troupe::snapshot_parser& in) {
+    deposited_ = in.number();
     balances_.clear();
     for (auto remaining = in.number(); remaining > 0 && !in.stopped(); --remaining) {
       const std::string account(in.text());
@@ -51,6 +65,7 @@ class bank : public troupe::small_state_machine<bank> {
 
  private:
   std::map<std::string, std::uint64_t, std::less<>> balances_;
+  std::uint64_t deposited_ = 0;
 };
 
 troupe::command random_command(troupe::random_source& rng) {
@@ -64,7 +79,10 @@ troupe::command random_command(troupe::random_source& rng) {
 
 bool survives_chaos() {
   const auto failure = troupe::testkit::run_chaos(
-      {.make_state = [] { return std::make_unique<bank>(); }, .make_command = random_command, .runs = 20});
+      {.make_state = [] { return std::make_unique<bank>(); },
+       .make_command = random_command,
+       .runs = 20,
+       .invariant = [](troupe::state_machine& state) { return static_cast<bank&>(state).audit(); }});
   std::puts(failure ? failure->report.c_str() : "20 runs with random faults passed");
   return !failure;
 }

@@ -90,7 +90,9 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
           .storage_latency = options.storage_latency,
           .durable = true,
           .recorder = options.recorder,
-          .trace_file = options.trace_file,
+          .trace_file = options.recorder || !options.trace_file.empty()
+                            ? options.trace_file
+                            : create_trace_in_directory(options.seed),
           .syncs_in_background = true,
           .routers_take_time = options.server.scripts_take_time};
 }
@@ -410,7 +412,6 @@ std::vector<std::string> server_cluster::verify() {
 
 server_history::outcome server_cluster::replay() {
   check_may_run();
-  flush_trace();
   check_restored_gate();
   std::vector<replica_state> logs;
   for (const auto id : ids())
@@ -424,6 +425,8 @@ server_history::outcome server_cluster::replay() {
   auto outcome = std::ranges::count(log, nullptr) == 0 ? history_.check(log, initial_members().voters)
                                                        : server_history::outcome();
   outcome.violations.insert(outcome.violations.begin(), violations().begin(), violations().end());
+  trace_violations(outcome.violations);
+  flush_trace();
   return outcome;
 }
 

@@ -57,6 +57,8 @@ struct server_cluster_options {
 /// "Throws" means `usage_error`, and the general rules of `test_cluster` apply.
 class server_cluster : public virtual_cluster {
  public:
+  using options_type = server_cluster_options;
+
   /// Starts all nodes. Throws if an option is invalid.
   explicit server_cluster(const server_cluster_options& options);
   /// Machines like those of `original`, for `copy_node`. None is started, and Raft's invariants are not

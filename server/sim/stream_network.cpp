@@ -10,6 +10,7 @@ stream_network::stream_network(virtual_cluster& cluster, random_source rng, trac
              [this](replica_id, replica_id, const std::string&, instant arrival) {
                copies_.push_back(arrival);
              }) {
+  cluster.trace_links(links_);
   links_.on_delivery_status(
       [this](replica_id, replica_id, std::string_view, delivery_status status) { status_ = status; });
 }

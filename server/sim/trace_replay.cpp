@@ -49,7 +49,7 @@ void read_field(const value& node, T& out) {
   } else if constexpr (std::is_same_v<T, wall_time>) {
     read_field(node, out.ms);
   } else if constexpr (std::is_same_v<T, std::string>) {
-    out = node.text;
+    out = node.bytes();
   } else if constexpr (std::is_same_v<T, command>) {
     out = read_command(node);
   } else if constexpr (std::is_same_v<T, replica_id>) {
@@ -194,7 +194,7 @@ class server_records {
   }
   void add_reply(const value& reply) {
     if (auto* const op = find(reply["id"]); op && !op->reply && reply["type"].text == "client_ok")
-      op->reply = reply["bytes"].text;
+      op->reply = reply["bytes"].bytes();
   }
   void add_entries(const value& commit) {
     for (const auto& item : commit["entries"].items) {

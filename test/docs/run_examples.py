@@ -146,7 +146,7 @@ class Session:
     def __init__(self, cleanup):
         self.cleanup = cleanup
         self.directory = pathlib.Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="troupe-examples-")))
-        for name in ("docs", "scripts", "server", "third_party.cmake"):
+        for name in ("docs", "scripts", "server", "test", "third_party.cmake"):
             (self.directory / name).symlink_to(ROOT / name)
         (self.directory / "build/release").mkdir(parents=True)
         (self.directory / "build/release/bin").symlink_to(os.environ["TROUPE_BIN"])

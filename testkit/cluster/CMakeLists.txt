@@ -17,6 +17,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     network_links.cpp
     networked_cluster.cpp
     test_cluster.cpp
+    test_registration.cpp
     trace_file.cpp
     usage_checks.cpp
     checkers/agreement_checker.cpp
@@ -34,6 +35,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     virtual_cluster_disks.cpp
     virtual_cluster_checkers.cpp
     virtual_cluster_time.cpp
+    virtual_cluster_trace.cpp
     virtual_cluster_usage.cpp
     virtual_disk.cpp
     virtual_log.cpp

@@ -44,6 +44,7 @@ void add_log_clock_steps(chaos::schedule& plan) {
 chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
   auto plan = chaos::generate_schedule(seed);
   plan.setup.make_state = options.make_state;
+  plan.setup.invariant = options.invariant;
   plan.setup.wire = wire_format::binary;
   // The state may have any size. In the schedule's tiny chunks, a large one would look like a stall.
   plan.setup.router.snapshot_chunk_bytes = actors::router_options{}.snapshot_chunk_bytes;
@@ -62,23 +63,38 @@ chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) 
   return plan;
 }
 
-chaos_failure make_failure(const chaos::schedule& plan, const chaos::run_result& result) {
+std::string describe_replay(const chaos::schedule& plan) {
+  return fmt::format(R"(replay with .seed = {}, .keep = "{}")", plan.seed, chaos::selection_of(plan));
+}
+
+/// @param path  of its trace; empty for none
+chaos::run_result run_plan(chaos::schedule plan, const std::string& path = {}) {
+  plan.setup.description = fmt::format("{}; {}", describe_replay(plan), describe_trace(path));
+  if (path.empty())
+    return chaos::run_schedule(plan);
+  trace_file file(path, plan.seed, plan.setup.replicas, actors::virtual_epoch);
+  auto result = chaos::run_schedule(plan, nullptr, &file.recorder());
+  file.flush();
+  return result;
+}
+
+chaos_failure make_failure(const chaos::schedule& plan, const chaos::run_result& result,
+                           const std::string& path) {
   const auto& violation = result.violations.front();
-  const auto keep = chaos::selection_of(plan);
   auto report = fmt::format("{}\n", violation);
   for (const auto& fault : plan.faults)
     report += fmt::format("  {}\n", chaos::describe(fault));
   for (const auto& request : plan.requests)
     report += fmt::format("  {}\n", printable(chaos::describe(plan, request), max_report_line_bytes));
-  report += fmt::format(R"(replay with .seed = {}, .keep = "{}")", plan.seed, keep);
-  return {plan.seed, keep, violation, std::move(report)};
+  report += fmt::format("{}\n{}", describe_trace(path), describe_replay(plan));
+  return {plan.seed, chaos::selection_of(plan), violation, std::move(report), path};
 }
 
 /// Everything else in a run is deterministic, so only the state machine can change its result.
 void blame_nondeterminism(const chaos::schedule& plan, chaos::run_result& failed) {
   constexpr std::string_view invariant = "deterministic state machine";
   for (std::size_t i = 0; i < confirming_reruns && failed.violated_invariant() != invariant; ++i)
-    if (const auto again = chaos::run_schedule(plan);
+    if (const auto again = run_plan(plan);
         again.hash != failed.hash || again.violated_invariant() != failed.violated_invariant())
       failed.violations.front() =
           fmt::format("{}: the same run has different results, so a replay may pass. One was: {}", invariant,
@@ -90,7 +106,7 @@ void blame_nondeterminism(const chaos::schedule& plan, chaos::run_result& failed
 chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result failed) {
   const auto invariant = failed.violated_invariant();
   const auto rerun = [&](const chaos::schedule& smaller) {
-    auto result = chaos::run_schedule(smaller);
+    auto result = run_plan(smaller);
     auto violated = result.violated_invariant();
     if (violated == invariant)
       failed = std::move(result);
@@ -98,7 +114,10 @@ chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result fail
   };
   const auto shrunk = chaos::shrink(plan, invariant, rerun, max_shrink_reruns);
   blame_nondeterminism(shrunk.schedule, failed);
-  return make_failure(shrunk.schedule, failed);
+  const auto path = create_trace_in_directory(plan.seed);
+  if (!path.empty())
+    run_plan(shrunk.schedule, path);
+  return make_failure(shrunk.schedule, failed, path);
 }
 
 } // namespace
@@ -109,8 +128,9 @@ std::optional<chaos_failure> run_chaos(const chaos_options& options) {
   const bool is_replay = !options.keep.empty();
   for (std::size_t run = 0; run < (is_replay ? 1 : options.runs); ++run) {
     const auto plan = make_schedule(options, options.seed + run);
-    if (auto result = chaos::run_schedule(plan); !result.passed())
-      return is_replay ? make_failure(plan, result) : shrink_failure(plan, std::move(result));
+    const auto path = create_trace_in_directory(plan.seed);
+    if (auto result = run_plan(plan, path); !result.passed())
+      return is_replay ? make_failure(plan, result, path) : shrink_failure(plan, std::move(result));
   }
   return std::nullopt;
 }

@@ -13,6 +13,7 @@
 #include "protocol/command.hpp"
 #include "protocol/random_source.hpp"
 #include "protocol/small_state_machine.hpp"
+#include "testkit/cluster/state_invariant.hpp"
 #include "testkit/cluster/usage_error.hpp"
 
 #include <cstddef>
@@ -33,6 +34,9 @@ struct chaos_options {
   std::size_t runs = 100;
   /// Runs only these faults and requests of `seed`, once and without shrinking; see `chaos_failure::keep`.
   std::string keep{};
+  /// Optional. A run that breaks it fails with the violation "custom invariant", and is shrunk like any
+  /// other.
+  state_invariant invariant{};
 };
 
 /// A run that has failed.
@@ -42,10 +46,12 @@ struct chaos_failure {
   std::string violation; ///< the first one of the shrunk run, as "invariant: details"
   /// The violation, the remaining faults and requests, and the options that replay them, in several lines.
   std::string report;
+  std::string trace_file{}; ///< of the shrunk run; empty unless `TROUPE_TRACE_DIR` is set
 };
 
 /// Runs the state machine in random clusters, under random faults. Stops at the first run that fails, and
-/// shrinks it. Returns nullopt if all runs pass. Exceptions from the two functions propagate.
+/// shrinks it. Returns nullopt if all runs pass. Exceptions from the two functions propagate. If
+/// `TROUPE_TRACE_DIR` is set, each run leaves a trace there, and so does the shrunk one.
 /// @throws usage_error if a function is missing, `runs` is 0, `keep` is malformed, or `test_cluster::submit`
 ///         rejects a command
 std::optional<chaos_failure> run_chaos(const chaos_options& options);

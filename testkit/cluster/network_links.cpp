@@ -19,11 +19,13 @@ void check_link(replica_id from, replica_id to, std::size_t replicas, call_name 
 void network_links::set_quality(link_quality params) {
   check_quality(params);
   quality_ = params;
+  notify_change();
 }
 
 void network_links::set_client_quality(link_quality params) {
   check_quality(params);
   client_quality_ = params;
+  notify_change();
 }
 
 void network_links::set_quality(replica_id from, replica_id to, std::optional<link_quality> params) {
@@ -34,6 +36,7 @@ void network_links::set_quality(replica_id from, replica_id to, std::optional<li
   } else {
     overrides_.erase({from, to});
   }
+  notify_change();
 }
 
 link_quality network_links::quality(replica_id from, replica_id to) const {
@@ -46,6 +49,7 @@ link_quality network_links::quality(replica_id from, replica_id to) const {
 void network_links::cut_one_way(replica_id from, replica_id to) {
   check_link(from, to, replicas_);
   cuts_.emplace(from, to);
+  notify_change();
 }
 
 void network_links::cut(replica_id a, replica_id b) { partition({a}, {b}, "cut"); }
@@ -65,11 +69,38 @@ void network_links::partition(const std::vector<replica_id>& inside, const std::
     }
   check_usage(!added.empty(), "one side of the partition is empty, so no link would be cut", call);
   cuts_.merge(added);
+  notify_change();
 }
 
 void network_links::heal_one_way(replica_id from, replica_id to) {
   check_link(from, to, replicas_);
   cuts_.erase({from, to});
+  notify_change();
+}
+
+void network_links::heal() {
+  cuts_.clear();
+  notify_change();
+}
+
+void network_links::notify_change() const {
+  if (on_change_)
+    on_change_();
+}
+
+void network_links::change_at_once(const std::function<void()>& changes) {
+  check_usage(changes != nullptr, "the function is empty");
+  auto hook = std::exchange(on_change_, nullptr);
+  std::exception_ptr error;
+  try {
+    changes();
+  } catch (...) {
+    error = std::current_exception();
+  }
+  on_change_ = std::move(hook);
+  notify_change();
+  if (error)
+    std::rethrow_exception(error);
 }
 
 bool network_links::is_cut(replica_id from, replica_id to) const {
@@ -89,6 +120,8 @@ network_links::held_message network_links::take(std::uint64_t number) {
     throw_usage_error("take", fmt::format("message {} is not held", number));
   auto message = std::move(*found);
   held_.erase(found);
+  if (on_take_)
+    on_take_(message);
   return message;
 }
 

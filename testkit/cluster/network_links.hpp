@@ -5,6 +5,7 @@
 #include "protocol/types.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -56,7 +57,7 @@ class network_links {
   /// Restores one direction of a link, if it is cut.
   void heal_one_way(replica_id from, replica_id to);
   /// Restores all links that are cut.
-  void heal() { cuts_.clear(); }
+  void heal();
   /// Whether messages from `from` to `to` are dropped because of a cut.
   bool is_cut(replica_id from, replica_id to) const;
 
@@ -76,6 +77,9 @@ class network_links {
   /// Removes a message from the queue, and returns it. Throws if it is not there.
   held_message take(std::uint64_t number);
 
+  /// Calls `changes`. A trace shows only their result.
+  void change_at_once(const std::function<void()>& changes);
+
  protected:
   network_links(std::size_t replicas, bool can_hold) : replicas_(replicas), can_hold_(can_hold) {}
   ~network_links() = default;
@@ -89,14 +93,18 @@ class network_links {
 
   using direction = std::pair<replica_id, replica_id>;
   std::vector<held_message> held_;
-
- private:
-  std::size_t replicas_;
-  bool can_hold_;
+  std::function<void()> on_change_; ///< of the cuts or of a quality
+  std::function<void(const held_message&)> on_take_;
   link_quality quality_;
   link_quality client_quality_;
   std::map<direction, link_quality> overrides_;
   std::set<direction> cuts_;
+
+ private:
+  void notify_change() const;
+
+  std::size_t replicas_;
+  bool can_hold_;
   bool holding_ = false;
   bool holding_clients_ = false;
 };

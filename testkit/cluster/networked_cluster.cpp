@@ -61,12 +61,24 @@ networked_cluster::networked_cluster(cluster_setup options)
       machine_(settings().make_state()),
       network_(options.replicas, virtual_network::traffic::datagrams, {options.seed, network_rng_stream},
                [this](replica_id, replica_id to, std::string bytes, instant when) {
-                 deliver(to, std::move(bytes), when);
-               }) {
+                 schedule_delivery(to, std::move(bytes), when);
+               }),
+      invariant_(std::move(options.invariant)) {
   check_quality(options.network, "option network");
   check_quality(options.client_network, "option client_network");
-  network_.set_quality(options.network);
-  network_.set_client_quality(options.client_network);
+  if (const auto& machine = *machine_; typeid(machine) != typeid(actors::key_value_store)) {
+    trace_note("state_machine", "custom");
+    registration().report_crashes(options.description.empty() ? describe_run() : options.description);
+  }
+  trace_links(network_);
+  network_.change_at_once([&] {
+    network_.set_quality(options.network);
+    network_.set_client_quality(options.client_network);
+  });
+  if (recorder())
+    network_.on_take([this](const auto& message) {
+      taken_numbers_[{message.to, message.bytes}] = message.number;
+    });
   network_.on_delivery_status(
       [this](replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
         record_delivery_status(from, to, bytes, status);
@@ -77,7 +89,28 @@ networked_cluster::networked_cluster(cluster_setup options)
 
 networked_cluster::~networked_cluster() { on_send(nullptr); }
 
+trace::context networked_cluster::cause_of_held(std::uint64_t number) const {
+  const auto found = held_causes_.find(number);
+  return found == held_causes_.end() ? trace::current : found->second;
+}
+
 void networked_cluster::deliver(replica_id to, std::string bytes, instant when) {
+  const auto taken = taken_numbers_.find({to, bytes});
+  deliver({taken == taken_numbers_.end() ? 0 : taken->second, no_replica, to, std::move(bytes)}, when);
+}
+
+void networked_cluster::deliver(const network_links::held_message& message, instant when) {
+  const trace::context_scope trace_scope(cause_of_held(message.number));
+  schedule_delivery(message.to, message.bytes, when);
+}
+
+void networked_cluster::drop(std::uint64_t number) {
+  const auto message = network_.take(number);
+  const trace::context_scope trace_scope(cause_of_held(number));
+  trace_drop(message.to, message.bytes, "lost");
+}
+
+void networked_cluster::schedule_delivery(replica_id to, std::string bytes, instant when) {
   if (!is_client(to))
     return replica_cluster::deliver(to, std::move(bytes), when);
   std::string error;
@@ -123,6 +156,8 @@ void networked_cluster::record_delivery_status(replica_id from, replica_id to, s
     recorder()->record_event({to_string(from), to_string(to), to_string(status), labels.type, labels.mid,
                               bytes.size(), labels.key, network_.current_arrival()},
                              now());
+    if (status == delivery_status::held)
+      held_causes_[network_.held_view().back().number] = trace::current;
   }
   call_hook(on_delivery_status_, from, to, bytes, status);
 }
@@ -310,7 +345,13 @@ history::operations networked_cluster::history() const {
 std::vector<std::string> networked_cluster::verify() {
   check_may_run();
   run_until_idle();
+  auto found = find_violations_or_exception();
+  trace_violations(found);
   flush_trace();
+  return found;
+}
+
+std::vector<std::string> networked_cluster::find_violations_or_exception() {
   const caller_scope scope(*this, caller::actor);
   std::string reason = "an unknown exception";
   try {
@@ -348,10 +389,32 @@ std::vector<std::string> networked_cluster::find_violations() {
   const auto replayed = settings().make_state();
   for (auto& violation : replay::check(observations, log, *replayed))
     result.push_back(std::move(violation));
+  if (auto violation = invariant_ ? find_broken_invariant() : std::nullopt)
+    result.push_back(std::move(*violation));
   if (result.empty())
     if (auto violation = compare_with_replay(*replayed))
       result.push_back(std::move(*violation));
   return result;
+}
+
+/// Replays the log, which has every state that a replica has had.
+std::optional<std::string> networked_cluster::find_broken_invariant() const {
+  const auto machine = settings().make_state();
+  if (const auto error = invariant_(*machine))
+    return "custom invariant: in the initial state: " + *error;
+  std::set<request_id> applied;
+  for (const auto& entry : committed()) {
+    const auto request = decode_request(*entry);
+    if (!request || !applied.insert(request->id).second)
+      continue;
+    const actors::running_command running(request->command);
+    machine->apply(request->command, {entry->index, entry->term, entry->time, request->id});
+    if (const auto error = invariant_(*machine))
+      return fmt::format("custom invariant: after {} ({} of {}, entry {}): {}",
+                         printable(to_string(request->command)), request->id.mid, request->id.client,
+                         entry->index.value, *error);
+  }
+  return std::nullopt;
 }
 
 /// Finds a write that has entered the log again after the replicas had evicted its reply.

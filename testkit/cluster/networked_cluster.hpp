@@ -24,6 +24,8 @@ struct cluster_setup : cluster_options {
   json::limits transport{}; ///< for `wire_format::course_json`
   /// Sends commands that the wire format cannot carry, instead of throwing. The replicas refuse them.
   bool sends_any_command = false;
+  /// What a crash report says about the run, instead of `describe_run`.
+  std::string description{};
 };
 
 class networked_cluster : public replica_cluster {
@@ -39,6 +41,10 @@ class networked_cluster : public replica_cluster {
   /// Tracks a request that is already in an initial log, without sending it. Throws like `submit`.
   request_number register_request(command cmd, replica_id client, retry_policy retry = {},
                                   call_name call = "register_request");
+  /// Schedules the delivery of a message that is held, or was.
+  void deliver(const network_links::held_message& message, instant when);
+  /// Removes a held message, and records its loss. Throws if it is not held.
+  void drop(std::uint64_t number);
   /// Returns the message id (MID) of the request with this number.
   static std::string mid_of(request_number request_no);
   /// Returns the request with this MID, or null.
@@ -70,6 +76,8 @@ class networked_cluster : public replica_cluster {
 
   void validate(const client_request& request, call_name call) const;
   std::optional<json::envelope> parse_envelope(std::string_view bytes, std::string& error) const;
+  void schedule_delivery(replica_id to, std::string bytes, instant when);
+  trace::context cause_of_held(std::uint64_t number) const;
   void route(replica_id from, std::string_view bytes);
   void transmit(replica_id from, replica_id to, std::string_view bytes);
   void record_delivery_status(replica_id from, replica_id to, std::string_view bytes, delivery_status status);
@@ -77,6 +85,8 @@ class networked_cluster : public replica_cluster {
   void schedule_retry(request_number request_no, duration delay);
   void on_reply(const json::envelope& reply);
   std::vector<std::string> find_violations();
+  std::vector<std::string> find_violations_or_exception();
+  std::optional<std::string> find_broken_invariant() const;
   std::optional<std::string> find_late_retry() const;
   std::optional<std::string> compare_with_replay(state_machine& replayed);
   replica_id random_replica();
@@ -93,6 +103,10 @@ class networked_cluster : public replica_cluster {
   std::map<std::string, request_number> by_mid_;
   std::map<replica_id, replica_id> leader_hints_; ///< by client
   instant last_timestamp_{};
+  state_invariant invariant_;
+  // With a trace, these link the delivery of a held message to its sending.
+  std::map<std::uint64_t, trace::context> held_causes_;                       ///< by number
+  std::map<std::pair<replica_id, std::string>, std::uint64_t> taken_numbers_; ///< by receiver and bytes
 };
 
 } // namespace troupe::testkit

@@ -63,6 +63,7 @@ class replica_cluster : public virtual_cluster {
   const replica_settings& settings() const { return settings_; }
   /// What a trace shows of an encoded message.
   message_labels labels_of(std::string_view bytes) const;
+  void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);
 
  private:
   class transport;
@@ -71,7 +72,6 @@ class replica_cluster : public virtual_cluster {
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   instant router_lease_expiry(const virtual_node& node) const override;
   json::directory directory_of(replica_id self) const;
-  void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);
 
   replica_settings settings_;
   send_hook on_send_;

@@ -6,8 +6,11 @@
 
 namespace troupe::testkit {
 
-test_cluster::test_cluster(cluster_options options)
-    : cluster_(std::make_unique<networked_cluster>(cluster_setup{std::move(options)})) {}
+test_cluster::test_cluster(cluster_options options) {
+  if (options.trace_file.empty())
+    options.trace_file = create_trace_in_directory(options.seed);
+  cluster_ = std::make_unique<networked_cluster>(cluster_setup{std::move(options)});
+}
 test_cluster::~test_cluster() = default;
 
 instant test_cluster::now() const { return cluster_->now(); }
@@ -109,6 +112,7 @@ std::uint64_t test_cluster::steps() const { return cluster_->steps(); }
 
 const std::vector<std::string>& test_cluster::violations() const { return cluster_->violations(); }
 std::vector<std::string> test_cluster::verify() { return cluster_->verify(); }
+std::string test_cluster::describe_run() const { return cluster_->describe_run(); }
 history::operations test_cluster::history() const { return cluster_->history(); }
 
 const raft::core& test_cluster::core(replica_id id) const { return cluster_->core(id); }

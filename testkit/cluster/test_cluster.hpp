@@ -16,6 +16,7 @@
 #include "testkit/check/history/history.hpp"
 #include "testkit/cluster/members.hpp"
 #include "testkit/cluster/network_links.hpp"
+#include "testkit/cluster/state_invariant.hpp"
 #include "testkit/cluster/usage_error.hpp"
 
 #include <deque>
@@ -64,8 +65,9 @@ struct cluster_options {
   state_machine_factory make_state = actors::make_key_value_store;
   wire_format wire = wire_format::binary;
   /// Records a trace in this file, which is complete once the cluster is destroyed. It does not affect the
-  /// run.
+  /// run. The default is a new file in the directory `TROUPE_TRACE_DIR`, if that variable is set.
   std::string trace_file{};
+  state_invariant invariant{}; ///< optional; `verify` checks it
 };
 
 /// When a client repeats a request. Replicas apply it only once, unless so many writes lie in between that
@@ -113,6 +115,8 @@ using disk_copy = std::shared_ptr<const virtual_disk>;
 /// its cluster; that throws too. An exception from a callback ends the call that runs the cluster.
 class test_cluster {
  public:
+  using options_type = cluster_options;
+
   /// Starts all replicas. Throws if an option is invalid, or the trace file cannot be created.
   explicit test_cluster(cluster_options options = {});
   ~test_cluster();
@@ -288,6 +292,8 @@ class test_cluster {
   /// machine is deterministic and its snapshots are complete. Returns all violations since the start. Throws
   /// std::runtime_error if the trace file could not be written.
   std::vector<std::string> verify();
+  /// Names the seed, and the trace file or the command that records one, for the message of a failed test.
+  std::string describe_run() const;
   /// Returns the operations on the default state machine, for the linearizability checker.
   history::operations history() const;
 

@@ -1,18 +1,92 @@
 #include "testkit/cluster/trace_file.hpp"
 
+#include "testkit/cluster/current_test.hpp"
 #include "testkit/cluster/usage_checks.hpp"
 
+#include <algorithm>
+#include <cctype>
 #include <cerrno>
+#include <fcntl.h>
 #include <filesystem>
+#include <fmt/format.h>
+#include <unistd.h>
 
 namespace troupe::testkit {
+
+namespace {
+
+thread_local std::string test_name;
+thread_local std::string test_selector;
+
+std::string test_command() {
+  return shell_word(program_invocation_name) + (test_selector.empty() ? "" : ' ' + shell_word(test_selector));
+}
+
+std::string file_stem(std::string_view name) {
+  constexpr std::size_t max_bytes = 100;
+  std::string stem;
+  for (const char letter : name.substr(0, max_bytes))
+    if (std::isalnum(static_cast<unsigned char>(letter)) != 0 || letter == '_')
+      stem += letter;
+    else if (!stem.empty() && !stem.ends_with('-'))
+      stem += '-';
+  return stem.empty() || stem.ends_with('-') ? stem : stem + '-';
+}
+
+} // namespace
+
+std::string shell_word(const std::string& word) {
+  const auto is_plain = [](unsigned char letter) {
+    return std::isalnum(letter) != 0 ||
+           std::string_view("+,-./:=@_").find(static_cast<char>(letter)) != std::string_view::npos;
+  };
+  if (std::ranges::all_of(word, is_plain))
+    return word;
+  std::string quoted = "'";
+  for (const char letter : word)
+    quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+  return quoted + "'";
+}
+
+void set_current_test(std::string name, std::string selector) {
+  test_name = std::move(name);
+  test_selector = std::move(selector);
+}
+
+std::string create_trace_in_directory(std::uint64_t seed, std::string name) {
+  const char* const directory = std::getenv("TROUPE_TRACE_DIR");
+  if (directory == nullptr || *directory == '\0')
+    return {};
+  if (name.empty())
+    name = test_name.empty() ? program_invocation_short_name : test_name;
+  const auto stem =
+      (std::filesystem::path(directory) / fmt::format("{}seed{}", file_stem(name), seed)).string();
+  std::error_code error;
+  std::filesystem::create_directories(directory, error);
+  for (std::size_t number = 1; !error; ++number) {
+    auto path = number == 1 ? stem + ".jsonl" : fmt::format("{}-{}.jsonl", stem, number);
+    if (const int descriptor = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        descriptor >= 0) {
+      ::close(descriptor);
+      return path;
+    }
+    if (errno != EEXIST)
+      error.assign(errno, std::generic_category());
+  }
+  throw_usage_error("TROUPE_TRACE_DIR", fmt::format("{}: {}", directory, error.message()));
+}
+
+std::string describe_trace(const std::string& path) {
+  return path.empty() ? "to trace it: TROUPE_TRACE_DIR=traces " + test_command()
+                      : fmt::format("to see its trace: troupe-trace html {} -o run.html", shell_word(path));
+}
 
 trace_file::trace_file(const std::string& path, std::uint64_t seed, std::size_t replicas, instant start) try
     : file_(path, {.program = TROUPE_VERSION,
                    .mode = "virtual",
                    .scenario = std::filesystem::path(path).stem(),
                    .seed = seed,
-                   .command = program_invocation_name,
+                   .command = test_command(),
                    .replica = {},
                    .replicas = replicas,
                    .start_time = start}) {

@@ -4,6 +4,15 @@
 
 namespace troupe::testkit {
 
+/// Creates a new file in the directory `TROUPE_TRACE_DIR`, and returns its path; "" if that variable is not
+/// set. Throws `usage_error` if the file cannot be created.
+/// @param name  begins the file's name; by default, that of the current test or of the program
+std::string create_trace_in_directory(std::uint64_t seed, std::string name = {});
+/// Tells the reader of a failure how to see this trace or, if `path` is empty, how to record one.
+std::string describe_trace(const std::string& path);
+/// Quotes a word for the shell, unless it needs no quotes.
+std::string shell_word(const std::string& word);
+
 /// The trace that a cluster records because of its option `trace_file`.
 class trace_file {
  public:

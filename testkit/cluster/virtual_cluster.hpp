@@ -19,6 +19,7 @@
 #include "testkit/cluster/checkers/election_checker.hpp"
 #include "testkit/cluster/checkers/lease_checker.hpp"
 #include "testkit/cluster/checkers/storage_checker.hpp"
+#include "testkit/cluster/test_registration.hpp"
 #include "testkit/cluster/trace_file.hpp"
 #include "testkit/cluster/usage_checks.hpp"
 #include "testkit/cluster/virtual_log.hpp"
@@ -34,6 +35,8 @@
 #include <vector>
 
 namespace troupe::testkit {
+
+class virtual_network;
 
 struct virtual_cluster_options {
   std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
@@ -230,6 +233,8 @@ class virtual_cluster {
   const raft::core& core(replica_id id, call_name call = "core") const {
     return running_node(id, call).core();
   }
+  /// Returns what the node's storage is certain to hold, also while the node is down.
+  raft::stored_state stored(replica_id id) { return find(id).storage.durable.load(); }
   /// Returns the number of messages that wait for each actor. Throws unless the node is running.
   actors::mailbox_depths mailbox_depths(replica_id id) const { return running_node(id).depths(); }
   /// Hashes the applied state. Throws unless the node is running, and while its router is busy.
@@ -257,6 +262,19 @@ class virtual_cluster {
   void add_violation(std::string violation);
   /// The first 100 violations, as "invariant: details".
   const std::vector<std::string>& violations() const { return violations_; }
+  /// Names the seed, and the trace file or the command that records one.
+  std::string describe_run() const;
+
+  // ---- tracing. The cluster records its own faults and violations. Without a trace, these do nothing.
+
+  /// Records an event of the whole cluster.
+  void trace_note(std::string_view event, std::string_view text);
+  /// Records those of the violations that the trace does not have yet.
+  void trace_violations(const std::vector<std::string>& found);
+  /// Records the faults of these links from now on.
+  void trace_links(virtual_network& links);
+  /// Null without a trace.
+  trace::recorder* recorder() const { return options_.recorder; }
 
  protected:
   /// Starts no nodes. Virtual time begins at 1 s. Throws for invalid options.
@@ -353,7 +371,7 @@ class virtual_cluster {
   const raft::invariant_checker& raft_checker() const { return raft_checker_; }
   lease_checker& stickiness_checker() { return checkers_.leases; }
   actors::loop_scheduler& scheduler() { return scheduler_; }
-  trace::recorder* recorder() const { return options_.recorder; }
+  test_registration& registration() { return registration_; }
 
  private:
   friend class virtual_log;
@@ -392,6 +410,13 @@ class virtual_cluster {
   bool try_start(virtual_node& node);
   void resume_actors(virtual_node& node);
   void trace_event(std::string_view event, const virtual_node& node, std::string_view text = {});
+  void trace_start(const virtual_node& node);
+  /// Records a fault that is over at once.
+  void trace_fault(replica_id id, std::string_view text);
+  /// Records a change of a fault that lasts. An empty state ends it.
+  void trace_condition(const std::string& subject, const std::string& state);
+  void trace_conditions(const virtual_node& node);
+  std::string traced_name(replica_id id) const;
   checker_set make_checkers();
   bool has_stored(replica_id member, log_index index, term_number term) const;
   void check_start(const virtual_node& node);
@@ -408,6 +433,9 @@ class virtual_cluster {
 
   virtual_cluster_options options_; ///< `members` is set
   std::optional<trace_file> trace_file_;
+  std::map<std::string, std::string> traced_conditions_; ///< by subject
+  std::set<std::string> traced_violations_;
+  test_registration registration_{*this};
   std::vector<replica_id> ids_;
   random_source scheduler_rng_;
   random_source seed_rng_;

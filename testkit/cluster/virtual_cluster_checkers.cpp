@@ -74,8 +74,7 @@ void virtual_cluster::check_message(const virtual_node& node, replica_id to, con
 
 void virtual_cluster::add_violation(std::string violation) {
   constexpr std::size_t max_violations = 100; // later ones are mostly consequences of the first
-  if (options_.recorder)
-    options_.recorder->record_violation("", violation, now());
+  trace_violations({violation});
   if (violations_.size() < max_violations)
     violations_.push_back(std::move(violation));
 }

@@ -65,6 +65,7 @@ actors::storage& virtual_cluster::open_log(virtual_node& node, const std::string
 
 void virtual_cluster::wipe(replica_id id) {
   auto& node = stopped_node(id);
+  trace_fault(id, "its disk is wiped");
   node.storage.durable = {};
   node.storage.unsynced.clear();
   create_disk(node);
@@ -100,6 +101,7 @@ void virtual_cluster::restore_disk(replica_id id, virtual_disk copy) {
   auto& node = stopped_node(id);
   const auto state = read_log(copy, node.member);
   forget_storage(node);
+  trace_fault(id, "its disk is replaced with an older copy");
   node.storage.disk.emplace(std::move(copy));
   node.storage.durable.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
 }
@@ -109,7 +111,10 @@ void virtual_cluster::restore_disk(replica_id id, virtual_disk copy) {
 void virtual_cluster::crash_in_write(replica_id id, std::size_t operations) {
   check_durable();
   check_operations(operations);
-  find(id).storage.disk->interrupt(operations, [this, id] { defer_crash(id); });
+  find(id).storage.disk->interrupt(operations, [this, id] {
+    trace_fault(id, "its power fails during a write");
+    defer_crash(id);
+  });
 }
 
 void virtual_cluster::fail_write(replica_id id, std::size_t operations) {
@@ -127,11 +132,13 @@ void virtual_cluster::shrink_disk(replica_id id, std::size_t free_segments) {
   auto& disk = *find(id).storage.disk;
   const auto free_bytes = std::min<std::size_t>(free_segments, UINT32_MAX) * small_segments.segment_bytes;
   disk.set_capacity(std::min(disk.capacity(), disk.used_bytes() + free_bytes));
+  trace_conditions(find(id));
 }
 
 void virtual_cluster::grow_disk(replica_id id) {
   check_durable();
   find(id).storage.disk->set_capacity(disk::unlimited_bytes);
+  trace_conditions(find(id));
 }
 
 void virtual_cluster::fail_reads(replica_id id) {
@@ -177,6 +184,7 @@ bool virtual_cluster::try_flip_bit(replica_id id, std::uint64_t selector, call_n
     disk.flip_bit(name, byte, bit);
   };
   flip();
+  trace_fault(id, "a bit flips in " + name);
   node.storage.undo_damage = flip;
   return true;
 }
@@ -195,6 +203,7 @@ bool virtual_cluster::try_zero_log_tail(replica_id id, call_name call) {
   const auto name = disk::segment_name(last.number);
   const auto tail = files.read(name).substr(last.last_batch_offset);
   files.overwrite(name, last.last_batch_offset, std::string(tail.size(), '\0'));
+  trace_fault(id, "the end of its log is zeroed");
   node.storage.undo_damage = [&files, name, tail, offset = last.last_batch_offset] {
     files.overwrite(name, offset, tail);
   };
@@ -208,6 +217,7 @@ void virtual_cluster::set_storage_latency(replica_id id, duration latency) {
   check_duration("the latency", latency, {}, max_delay);
   if (std::exchange(node.storage.latency, latency) > latency)
     flush_storage(node); // pending writes must not keep the old, higher latency
+  trace_conditions(node);
   suspend_storage(node);
   schedule_flush(node);
 }

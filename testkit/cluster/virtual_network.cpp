@@ -2,9 +2,92 @@
 
 #include "testkit/cluster/usage_checks.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 namespace troupe::testkit {
+
+namespace {
+
+using node_set = std::set<replica_id>;
+
+std::string names_of(const node_set& nodes, const virtual_network::node_namer& name_of) {
+  std::string text;
+  for (const auto id : nodes)
+    text += (text.empty() ? "" : " ") + name_of(id);
+  return text;
+}
+
+/// Covers the links with few phrases, such as `0000 0001 to 0002`. Those that have most links come first.
+void add_phrases(std::vector<std::string>& phrases, std::map<replica_id, node_set> links, bool is_symmetric,
+                 const virtual_network::node_namer& name_of) {
+  while (!links.empty()) {
+    const auto targets =
+        std::ranges::max_element(links, {}, [](const auto& from) { return from.second.size(); })->second;
+    node_set sources;
+    for (const auto& [from, to] : links)
+      if (to == targets)
+        sources.insert(from);
+    phrases.push_back(fmt::format("{} {} {}", names_of(sources, name_of), is_symmetric ? "from" : "to",
+                                  names_of(targets, name_of)));
+    for (auto& [from, to] : links)
+      if (sources.contains(from))
+        to.clear();
+      else if (is_symmetric)
+        std::erase_if(to, [&](replica_id id) { return sources.contains(id); });
+    std::erase_if(links, [](const auto& from) { return from.second.empty(); });
+  }
+}
+
+std::string describe_quality(const link_quality& link) {
+  const link_quality usual;
+  const auto in_ms = [](duration time) { return 1e3 * in_seconds(time); };
+  std::vector<std::string> parts;
+  if (link.loss > 0)
+    parts.push_back(fmt::format("{:.3g} % loss", 100 * link.loss));
+  if (link.duplicate > 0)
+    parts.push_back(fmt::format("{:.3g} % duplicates", 100 * link.duplicate));
+  if (link.spike_probability > 0)
+    parts.push_back(fmt::format("{:.3g} % spikes of up to {:.1f} ms", 100 * link.spike_probability,
+                                in_ms(link.max_spike)));
+  if (link.bandwidth > 0)
+    parts.push_back(fmt::format("{} bytes/s", link.bandwidth));
+  if (link.delay + link.jitter > usual.delay + usual.jitter)
+    parts.push_back(fmt::format("{:.2f} to {:.2f} ms", in_ms(link.delay), in_ms(link.delay + link.jitter)));
+  return fmt::format("{}", fmt::join(parts, ", "));
+}
+
+} // namespace
+
+std::string virtual_network::describe_cuts(const node_namer& name_of) const {
+  std::vector<std::string> phrases;
+  for (const bool is_symmetric : {true, false}) {
+    std::map<replica_id, node_set> links;
+    for (const auto& [from, to] : cuts_)
+      if (from != to && cuts_.contains({to, from}) == is_symmetric)
+        links[from].insert(to);
+    add_phrases(phrases, std::move(links), is_symmetric, name_of);
+  }
+  return fmt::format("{}", fmt::join(phrases, "; "));
+}
+
+std::string virtual_network::describe_qualities(const node_namer& name_of) const {
+  std::map<std::string, std::map<replica_id, node_set>> by_quality;
+  for (const auto& [link, params] : overrides_)
+    if (link.first != link.second)
+      by_quality[describe_quality(params)][link.first].insert(link.second);
+  std::vector<std::string> phrases;
+  for (const auto& [text, links] : by_quality) {
+    add_phrases(phrases, links, false, name_of);
+    phrases.back() += ": " + (text.empty() ? "intact" : text);
+  }
+  for (const auto& [name, params] : {std::pair{"replicas", quality_}, {"clients", client_quality_}})
+    if (const auto text = describe_quality(params); !text.empty())
+      phrases.push_back(fmt::format("{}: {}", name, text));
+  return fmt::format("{}", fmt::join(phrases, "; "));
+}
 
 std::string_view to_string(delivery_status status) {
   switch (status) {

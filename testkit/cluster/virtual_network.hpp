@@ -37,6 +37,8 @@ class virtual_network final : public network_links {
       : network_links(replicas, kind == traffic::datagrams), rng_(std::move(rng)),
         deliver_(std::move(deliver)) {}
   void on_delivery_status(status_hook hook) { on_status_ = std::move(hook); }
+  void on_change(std::function<void()> hook) { on_change_ = std::move(hook); }
+  void on_take(std::function<void(const held_message&)> hook) { on_take_ = std::move(hook); }
   /// For the status hook: when the message's first copy arrives, or `never` if it is dropped or held.
   instant current_arrival() const { return current_arrival_; }
 
@@ -48,6 +50,12 @@ class virtual_network final : public network_links {
   void isolate(const std::vector<replica_id>& inside, const std::vector<replica_id>& replicas);
   /// Like `held`, but valid only until the next message is sent or taken.
   const std::vector<held_message>& held_view() const { return held_; }
+
+  using node_namer = std::function<std::string(replica_id)>;
+  /// Describes the links that are cut, such as `0000 from 0001 0002; 0003 to 0004`. Empty if there are none.
+  std::string describe_cuts(const node_namer& name_of) const;
+  /// Describes the qualities that differ from the default, such as `replicas: 10 % loss`. Empty if none does.
+  std::string describe_qualities(const node_namer& name_of) const;
 
  private:
   void notify(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {

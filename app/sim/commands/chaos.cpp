@@ -236,6 +236,8 @@ class chaos_session {
  private:
   testkit::chaos::schedule schedule_of(std::uint64_t seed) const {
     auto schedule = testkit::chaos::generate_schedule(seed, schedule_options_);
+    if (!options_.server)
+      schedule.setup.raft.replication = options_.processes.replication;
     if (!options_.keep.empty())
       testkit::chaos::apply_selection(schedule, options_.keep);
     return schedule;
@@ -383,6 +385,7 @@ class chaos_session {
       text += " --read-consistency " + options_.read_consistency;
     if (options_.durable)
       text += " --durable";
+    text += app::replication_argument(options_.processes.replication);
     if (!options_.faults.empty())
       text += fmt::format(" --faults {}", fmt::join(options_.faults, ","));
     const auto& keep = selection.empty() ? options_.keep : selection;

@@ -1,7 +1,10 @@
 #include "app/sim/commands/drill_command.hpp"
 
 #include "app/sim/options.hpp"
+#include "app/sim/reports/output_files.hpp"
+#include "app/version.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
+#include "testkit/cluster/trace_file.hpp"
 
 #include <filesystem>
 #include <fmt/format.h>
@@ -12,26 +15,58 @@ namespace {
 
 void print_line(const std::string& text) { std::fputs((text + "\n").c_str(), stdout); }
 
+struct drill_arguments {
+  std::vector<std::string> files;
+  bool verbose = false;
+  std::string trace; ///< output path
+  std::string html;  ///< output path
+};
+
+void check_drill_outputs(const drill_arguments& arguments) {
+  app::reject_duplicate_outputs({arguments.trace, arguments.html});
+  for (const auto& path : {arguments.trace, arguments.html}) {
+    if (!path.empty() && arguments.files.size() > 1)
+      throw usage_error("--trace and --html require one drill; TROUPE_TRACE_DIR traces several");
+    reject_stdout(path, "trace or a report");
+    app::reject_overwriting_input(path, arguments.files);
+    require_writable(path);
+  }
+}
+
+/// Runs the drill once more, if a trace or a page is wanted.
+void write_drill_trace(const testkit::drills::parsed_drill& parsed, const drill_arguments& arguments) {
+  const auto name = std::filesystem::path(parsed.file_name).stem().string();
+  const auto path =
+      arguments.trace.empty() ? testkit::create_trace_in_directory(parsed.setup.seed, name) : arguments.trace;
+  if (path.empty() && arguments.html.empty())
+    return;
+  const auto text = trace_drill(parsed, "troupe-sim drill " + testkit::shell_word(parsed.file_name));
+  if (!path.empty())
+    write_file(path, text);
+  if (!arguments.html.empty())
+    write_html_report(text, name, arguments.html);
+  for (const auto& written : {path, arguments.html})
+    if (!written.empty())
+      print_line("wrote " + written);
+}
+
 /// False if an expectation was not met.
-bool run_one(const testkit::drills::parsed_drill& parsed, bool verbose, bool is_only_file) {
-  if (verbose && !is_only_file)
+bool run_one(const testkit::drills::parsed_drill& parsed, const drill_arguments& arguments) {
+  if (arguments.verbose && arguments.files.size() > 1)
     print_line(parsed.file_name + ":");
   const auto name = std::filesystem::path(parsed.file_name).stem().string();
   const auto failure =
-      testkit::drills::run_drill(parsed, verbose ? print_line : testkit::drills::event_logger());
+      testkit::drills::run_drill(parsed, arguments.verbose ? print_line : testkit::drills::event_logger());
   print_line(fmt::format("{:<6}  {}: {}", failure ? "FAILED" : "ok", name, parsed.title));
   if (failure)
     std::fputs(testkit::drills::describe(*failure, parsed.file_name).c_str(), stdout);
+  write_drill_trace(parsed, arguments);
   std::fflush(stdout);
   return !failure;
 }
 
-struct drill_arguments {
-  std::vector<std::string> files;
-  bool verbose = false;
-};
-
 int run_drill_files(const drill_arguments& arguments) {
+  check_drill_outputs(arguments);
   // Parse all files first, so that a syntax error is reported before anything runs.
   std::vector<testkit::drills::parsed_drill> parsed_files;
   for (const auto& file : arguments.files)
@@ -39,7 +74,7 @@ int run_drill_files(const drill_arguments& arguments) {
                                        : testkit::drills::load(file));
   bool passed = true;
   for (const auto& parsed : parsed_files)
-    passed = run_one(parsed, arguments.verbose, parsed_files.size() == 1) && passed;
+    passed = run_one(parsed, arguments) && passed;
   return passed ? 0 : 1;
 }
 
@@ -53,11 +88,29 @@ CLI::App* add_drill_subcommand(CLI::App& app, const std::string& name, int& stat
                    "Drill files (see docs/internals/drills.md); - reads standard input")
       ->required();
   command->add_flag("--verbose", arguments->verbose, "Print every statement, message and role change");
+  command->add_option("--trace", arguments->trace, "Write a message trace, for troupe-trace")
+      ->type_name("FILE");
+  command->add_option("--html", arguments->html, "Write an HTML report")->type_name("FILE");
   command->callback([arguments, &status] { status = run_drill_files(*arguments); });
   return command;
 }
 
 } // namespace
+
+std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::string& command) {
+  memory_sink buffer;
+  trace::recorder recorder(buffer);
+  testkit::drills::run_drill(parsed, nullptr, &recorder);
+  const trace::header header{.program = std::string(app::version),
+                             .mode = "virtual",
+                             .scenario = std::filesystem::path(parsed.file_name).stem(),
+                             .seed = parsed.setup.seed,
+                             .command = command,
+                             .replica = "",
+                             .replicas = parsed.setup.replicas,
+                             .start_time = actors::virtual_epoch};
+  return format(header) + trace::print(buffer.records());
+}
 
 void add_drill_command(CLI::App& app, int& status) {
   add_drill_subcommand(app, "drill", status);

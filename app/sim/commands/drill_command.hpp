@@ -2,9 +2,17 @@
 
 #include "app/command_line.hpp"
 
+namespace troupe::testkit::drills {
+struct parsed_drill;
+}
+
 namespace troupe::sim {
 
 /// Adds the `drill` subcommand, which runs during parsing and stores its exit status in `status`.
 void add_drill_command(CLI::App& app, int& status);
+
+/// Runs the drill, and returns the text of its trace.
+/// @param command  replays it
+std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::string& command);
 
 } // namespace troupe::sim

@@ -50,7 +50,8 @@ std::vector<run_plan> make_plans(const options& opts) {
         fmt::print(stderr, "note: {}: {}\n", scenario->name, warning);
     const auto first_seed = opts.seed.value_or(scenario->seed.value_or(random_seed));
     for (std::size_t run = 0; run < opts.runs; ++run)
-      plans.push_back({scenario, mode_for(*scenario, opts), first_seed + run, opts.durable, opts.chaos});
+      plans.push_back({scenario, mode_for(*scenario, opts), first_seed + run, opts.durable, opts.chaos,
+                       opts.replication});
   }
   return plans;
 }
@@ -142,6 +143,17 @@ class actor_session {
   std::optional<trace::recorder> recorder_;
 };
 
+/// Whether troupe-replica has failed a run by saving messages.
+bool has_sent_too_little(const std::vector<run_result>& results, const options& opts) {
+  std::error_code ignored;
+  return opts.replication == raft::replication_mode::minimal_quorum &&
+         std::filesystem::weakly_canonical(opts.replica, ignored).filename() == "troupe-replica" &&
+         std::ranges::any_of(results, [](const run_result& run) {
+           return !run.verdict.passed() && !run.stats.is_partial &&
+                  course::find_missed_rates(*run.plan.scenario, run.stats).messages;
+         });
+}
+
 void print_summary(const run_results& outcome, const options& opts) {
   const auto& results = outcome.results;
   const bool colour = use_colour(STDOUT_FILENO);
@@ -154,6 +166,9 @@ void print_summary(const run_results& outcome, const options& opts) {
     fmt::print("{}{}{}{}{}", format_table(rows, colour), is_search ? "" : format_distributions(rows),
                format_grades(results), format_advice(results),
                format_problems(results, colour, opts.verbose));
+    if (has_sent_too_little(results, opts))
+      fmt::print("troupe-replica sends batches, and only to a minimal quorum. To send to all followers, use "
+                 "--replication all, or TROUPE_REPLICATION=all\n");
     if (std::ranges::any_of(results, [](const run_result& run) { return run.hash.has_value(); }))
       fmt::print("{}(latencies, and so their tiers, are modelled{})\n", format_hash(results),
                  opts.mode == run_mode::virtual_processes

@@ -198,19 +198,6 @@ std::string describe(const course::event& event, const course::event_outcome& ou
 
 } // namespace
 
-std::string shell_word(const std::string& word) {
-  const auto is_plain = [](unsigned char letter) {
-    return std::isalnum(letter) != 0 ||
-           std::string_view("+,-./:=@_").find(static_cast<char>(letter)) != std::string_view::npos;
-  };
-  if (std::ranges::all_of(word, is_plain))
-    return word;
-  std::string quoted = "'";
-  for (const char letter : word)
-    quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
-  return quoted + "'";
-}
-
 std::string replica_arguments(const options& opts) {
   std::string text;
   if (!opts.replica_argument.empty())
@@ -219,7 +206,7 @@ std::string replica_arguments(const options& opts) {
     text += " --transport " + opts.transport;
   if (!opts.protocol_argument.empty())
     text += " --protocol " + shell_word(opts.protocol_argument);
-  return text;
+  return text + app::replication_argument(opts.replication);
 }
 
 std::string command_for(const options& opts, run_mode mode, const std::string& scenario) {
@@ -325,10 +312,10 @@ void write_requested_files(const process_outcome& outcome, const trace::header& 
     return;
   std::vector<trace::recording> files;
   files.push_back(trace::read(trace, opts.trace.empty() ? header.scenario : opts.trace));
-  for (std::uint16_t id = 0; id < header.replicas && !replica_traces.empty(); ++id)
-    if (const auto path = fmt::format("{}.{}", replica_traces, to_string(replica_id{id}));
-        std::filesystem::exists(path))
-      files.push_back(trace::read(app::read_file(path), path)); // third-party replicas write none
+  if (!replica_traces.empty())
+    for (const auto& path : trace::replica_trace_paths(replica_traces)) // third-party replicas write none
+      if (const auto text = app::read_file(path); text.starts_with(R"({"event":"header")"))
+        files.push_back(trace::read(text, path));
   write_html_report(std::move(files), opts.html, notes);
 }
 

@@ -30,21 +30,12 @@ bool looks_like_trace(const std::filesystem::path& path) {
 
 void remove_replica_traces(const std::string& trace) {
   namespace fs = std::filesystem;
-  const fs::path path(trace);
-  const auto prefix = path.filename().string() + ".";
-  const auto directory = path.parent_path().empty() ? fs::path(".") : path.parent_path();
   std::error_code error;
-  std::vector<fs::path> stale_traces;
-  for (const auto& entry : fs::directory_iterator(directory, error)) {
-    const auto name = entry.path().filename().string();
-    if (name.starts_with(prefix) && parse_replica_id(name.substr(prefix.size())) &&
-        entry.symlink_status(error).type() == fs::file_type::regular && looks_like_trace(entry.path()))
-      stale_traces.push_back(entry.path());
-  }
-  for (const auto& file : stale_traces)
-    if (!fs::remove(file, error) && error)
+  for (const auto& file : trace::replica_trace_paths(trace))
+    if (fs::is_regular_file(fs::symlink_status(file, error)) && looks_like_trace(file) &&
+        !fs::remove(file, error) && error)
       throw app::usage_error(
-          fmt::format("{}: cannot remove the trace of an earlier run: {}", file.string(), error.message()));
+          fmt::format("{}: cannot remove the trace of an earlier run: {}", file, error.message()));
 }
 
 void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill) {

@@ -27,9 +27,10 @@ constexpr auto max_startup_delay = std::chrono::milliseconds(20);
 /// Keeps incoming datagrams from starving client requests that are due.
 constexpr int max_datagram_batch = 64;
 
-raft::options raft_options_for(json::transport_kind transport) {
+raft::options raft_options_for(const run_plan& plan) {
   raft::options options;
-  options.max_append_bytes = max_message_bytes(transport) - json::append_overhead_bytes;
+  options.replication = plan.replication;
+  options.max_append_bytes = max_message_bytes(plan.scenario->transport) - json::append_overhead_bytes;
   return options;
 }
 
@@ -39,7 +40,7 @@ class actor_run {
       : plan_(plan), observer_(observer), recorder_(recorder),
         cluster_({.replicas = plan.scenario->replicas,
                   .seed = plan.seed,
-                  .raft = raft_options_for(plan.scenario->transport),
+                  .raft = raft_options_for(plan),
                   .durable = plan.durable,
                   .recorder = recorder},
                  {.transport = {max_message_bytes(plan.scenario->transport)},
@@ -86,13 +87,9 @@ class actor_run {
     auto result = make_result(plan_, *plan_.scenario, std::move(stats), simulation_.errors());
     result.hash = hash_.value();
     result.steps = cluster_.steps();
-    if (recorder_) {
-      for (const auto& violation : result.stats.violations)
-        if (std::find(cluster_.violations().begin(), cluster_.violations().end(), violation) ==
-            cluster_.violations().end()) // the cluster records its own violations
-          recorder_->record_violation("", violation, cluster_.now());
+    cluster_.trace_violations(result.stats.violations);
+    if (recorder_)
       recorder_->end(cluster_.now());
-    }
     return result;
   }
 

@@ -104,12 +104,11 @@ class process_run final : process_listener {
   }
 
   /// Uses environment variables because third-party replicas accept only the course's arguments. Inherited
-  /// values are unset, or all replicas would write to the same path.
+  /// values are unset, or all replicas would share a directory, and every rerun would leave traces.
   std::vector<std::string> environment_of(replica_id id) const {
     const bool traces = !is_virtual() && !settings_.replica_traces.empty();
     auto variables = settings_.environment ? settings_.environment(id) : std::vector<std::string>();
-    variables.push_back(traces ? fmt::format("TROUPE_TRACE={}.{}", settings_.replica_traces, to_string(id))
-                               : "TROUPE_TRACE");
+    variables.push_back(traces ? "TROUPE_TRACE=" + settings_.replica_traces : "TROUPE_TRACE");
     variables.push_back(data_ ? fmt::format("TROUPE_DATA={}", (data_->path() / to_string(id)).string())
                               : "TROUPE_DATA");
     return variables;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "protocol/raft/options.hpp"
 #include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/grade.hpp"
 #include "testkit/course/run_log.hpp"
@@ -30,6 +31,7 @@ struct run_plan {
   bool durable = false; ///< store logs on disk
   /// If set, the seed generates the workload and the faults, and `scenario` only has the name and transport.
   std::shared_ptr<const course::chaos_settings> chaos = {};
+  raft::replication_mode replication = raft::replication_mode::minimal_quorum; ///< of in-process actors
 };
 
 /// In seconds; nullopt if no request was answered.

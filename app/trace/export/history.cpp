@@ -1,6 +1,8 @@
 // Exports the client history for `troupe-check history`.
 
 #include "app/trace/export/exporter.hpp"
+#include "protocol/quote.hpp"
+#include "protocol/utf8.hpp"
 #include "testkit/check/history/from_command.hpp"
 #include "testkit/check/history/write.hpp"
 #include "testkit/check/trace/client_history.hpp"
@@ -16,17 +18,34 @@ client_history finish_history(history_collector& clients) {
   auto observed = clients.finish();
   if (observed.observations.empty() && observed.operations.empty())
     throw export_error("the trace contains no client requests");
+  if (observed.has_custom_state)
+    throw export_error(
+        "histories support only the key-value store, but the trace is of a custom state machine");
   if (observed.has_other_commands) {
     const auto other = std::find_if(observed.observations.begin(), observed.observations.end(),
                                     [](const auto& op) { return !history::from_command(op.command); });
-    throw export_error(fmt::format("histories support only single-key GET, SET, APPEND and DEL, but the "
-                                   "trace contains {}; use troupe-check trace instead, or for a server "
-                                   "troupe-server-tools trace",
-                                   other->command[0]));
+    throw export_error(
+        fmt::format("histories support only single-key GET, SET, APPEND and DEL, but the "
+                    "trace contains {}; use troupe-check trace instead, or for a server "
+                    "troupe-server-tools trace",
+                    other == observed.observations.end() ? "another database" : other->command[0]));
   }
   if (observed.is_truncated)
     throw export_error("the trace contains truncated values, but checking APPEND requires complete ones");
   return observed;
+}
+
+/// JSON has only UTF-8. If one string is not, all are escaped byte by byte, so that appends still add up.
+void escape_if_binary(history::operations& operations) {
+  std::vector<std::string*> texts;
+  for (auto& op : operations) {
+    texts.insert(texts.end(), {&op.key, &op.value, &op.expected});
+    if (op.result)
+      texts.push_back(&*op.result);
+  }
+  if (!std::ranges::all_of(texts, [](const auto* text) { return is_utf8(*text); }))
+    for (auto* text : texts)
+      *text = escape(*text);
 }
 
 class history_exporter : public exporter {
@@ -34,7 +53,9 @@ class history_exporter : public exporter {
   explicit history_exporter(std::string& out) : out_(out) {}
   void add(const trace_record& record) override { clients_.add(record); }
   void finish() override {
-    for (const auto& op : finish_history(clients_).operations)
+    auto operations = finish_history(clients_).operations;
+    escape_if_binary(operations);
+    for (const auto& op : operations)
       history::write(op, out_);
   }
 

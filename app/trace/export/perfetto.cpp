@@ -60,7 +60,8 @@ std::string title_of_network(const trace_record& record) {
   if (record.outcome == "dead" || record.outcome == "full")
     return fmt::format("{} from {}: {}", label, record.from, record.outcome);
   if (is_client_id(record.to))
-    return fmt::format("{} from {}", label, record.from);
+    return fmt::format("{} from {}{}", label, record.from,
+                       record.outcome == "sent" ? "" : ": " + record.outcome);
   return record.outcome == "sent" ? fmt::format("{} to {}", label, record.to)
                                   : fmt::format("{} to {}: {}", label, record.to, record.outcome);
 }
@@ -312,7 +313,7 @@ class perfetto_exporter : public exporter {
                       : record.replica.empty() ? 'g'
                                                : 'p',
                       is_output ? "output" : "fault", quote_json(title_of(record))));
-    if (record.event != "crash")
+    if (!record.ends_role())
       return;
     auto& state = roles_[pid];
     end_role(pid, state, std::max(record.begin, state.since + min_slice_ns));

@@ -46,7 +46,8 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
                                                 ? trace::replay_log(timeline, observed)
                                                 : trace::replay_result();
   if (!unknown_reason.empty()) {
-    outcome.summary += "; replies not checked: " + unknown_reason;
+    if (outcome.state == "ok")
+      outcome.summary += "; replies not checked: " + unknown_reason;
     return;
   }
   if (!mismatches.empty()) {
@@ -58,6 +59,8 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
     return mark_incomplete();
   if (observed.has_other_commands ||
       !history::find_order_violation(observed.operations, observed.writes_in_log)) {
+    if (std::ranges::any_of(timeline.files(), [](const auto& file) { return !file.parse_error.empty(); }))
+      return mark_incomplete();
     if (outcome.state == "ok")
       outcome.summary += fmt::format(", {} operations linearizable",
                                      std::max(observed.observations.size(), observed.operations.size()));

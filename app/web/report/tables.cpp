@@ -179,6 +179,17 @@ class log_table {
     }
   }
 
+  /// Replaces the log with the one that a process has found on its disk.
+  void add_start(std::int64_t row, const trace_record& record) {
+    const auto content = trace::parse(record.content);
+    const auto replica = tables_.replica(record.replica);
+    put(row, replica, log_change::truncate, 0, 0, 0);
+    put(row, replica, log_change::snapshot, content["snapshot"].number(), 0, 0);
+    for (const auto& run : content["log"].items)
+      put(row, replica, log_change::append, run["first"].number(), run["count"].number(),
+          run["term"].number());
+  }
+
   void finish() {
     for (auto* col : {&row_, &replica_, &change_, &index_, &count_, &term_})
       tables_.columns.push_back(std::move(*col));
@@ -246,6 +257,7 @@ void add_rows(tables& out, const trace::timeline& timeline) {
   column id{"id", true}, begin{"begin", true}, queued{"queued", true}, elapsed{"elapsed", true},
       cause{"cause"}, kind{"kind"}, replica{"replica"}, from{"from"}, to{"to"}, type{"type"}, inner{"inner"},
       outcome_column{"outcome"}, mid{"mid"}, depth{"depth"}, note_row{"note_row"}, note_text{"note_text"};
+  const auto name_of = [&](const std::string& id) { return out.names.contains(id) ? out.names.at(id) : id; };
   for (const auto& record : timeline.records()) {
     const auto row = row_of(timeline, record);
     const bool is_message = record.kind == event_kind::message;
@@ -257,8 +269,8 @@ void add_rows(tables& out, const trace::timeline& timeline) {
     cause.add(cause_record ? row - row_of(timeline, *cause_record) : 0);
     kind.add(static_cast<std::int64_t>(record.kind));
     replica.add(record.kind == event_kind::network ? -1 : out.replica(record.replica));
-    from.add(out.strings.intern(record.from));
-    to.add(out.strings.intern(record.to));
+    from.add(out.strings.intern(name_of(record.from)));
+    to.add(out.strings.intern(name_of(record.to)));
     type.add(out.strings.intern(record.kind == event_kind::note ? record.event : record.type));
     inner.add(out.strings.intern(is_message && is_wrapper(record) ? inner_type(record) : ""));
     outcome_column.add(out.strings.intern(record.outcome));
@@ -287,6 +299,8 @@ void add_states(tables& out, const trace::timeline& timeline) {
       states.on_start(record.replica);
     if (out.is_foreign && !record.content.empty() && out.replica(record.from) >= 0)
       states.add_claim(row, record);
+    if (record.event == "start" && !record.content.empty())
+      logs.add_start(row, record);
     if (record.kind != event_kind::message)
       continue;
     if (!record.raft.empty())

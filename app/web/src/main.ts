@@ -21,6 +21,7 @@ import { Overview } from "./ui/overview";
 import { Player } from "./ui/player";
 import { Plots } from "./ui/plots";
 import { Timeline } from "./ui/timeline";
+import { renderStatements } from "./ui/statements";
 import { StatePanel } from "./ui/states";
 import { operationAt, summaryOf } from "./ui/operations";
 import { onThemeChange, readTheme } from "./ui/theme";
@@ -64,6 +65,7 @@ async function main(): Promise<void> {
     jumpTo({ time, row, label: "", range: withNeighbours(trace, [time, time], 10, 16) }, bestAxis);
   });
 
+  const markStatement = renderStatements(trace, (bookmark) => jumpTo(bookmark, bestAxis));
   const details = new Details(trace, select, violation);
   const searchBox = new SearchBox(trace, store, select);
   const gutter = new Gutter(find("#gutter"), trace, store);
@@ -104,6 +106,7 @@ async function main(): Promise<void> {
     }
     plots.drawCursor(view, timeline.width);
     panel.draw(view, timeline.theme, focus.value);
+    markStatement(view.cursor);
     saveFragment(view);
   });
 

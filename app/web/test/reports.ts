@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFil
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 
-const programs = resolve(process.env.TROUPE_BIN ?? "../../build/release/bin");
+export const programs = resolve(process.env.TROUPE_BIN ?? "../../build/release/bin");
 const folder = join(tmpdir(), `troupe-page-${process.getuid!()}`);
 
 const run = (program: string, ...args: string[]) => execFileSync(join(programs, program), args, { stdio: ["ignore", "ignore", "inherit"] });

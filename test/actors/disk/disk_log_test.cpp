@@ -103,7 +103,8 @@ TEST_CASE("disk log: segments covered by a snapshot are removed") {
 TEST_CASE("disk log: rejects the log of another replica or cluster") {
   disk_fixture env;
   { disk_log log(env.disk, test_identity, small_segments); }
-  CHECK(env.open_error({{2}, {{0}, {1}, {2}}}) == "identity: the log belongs to replica 0001, not 0002");
+  CHECK(env.open_error({{2}, {{0}, {1}, {2}}}) ==
+        "identity: the log belongs to replica 0001, not 0002; each replica needs a directory of its own");
   CHECK(env.open_error({{1}, {{0}, {1}, {3}}}) ==
         "identity: the log has initial members 0000 0001 0002, not 0000 0001 0003");
   CHECK(env.open_error(test_identity).empty());

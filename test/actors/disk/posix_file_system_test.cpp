@@ -68,7 +68,8 @@ TEST_CASE("posix files: rejects a locked directory and an invalid path") {
   {
     posix_file_system first(directory / "data", posix_file_system::access::exclusive);
     CHECK(directory_open_error(directory / "data") ==
-          directory / "data" + ": another process uses this directory");
+          directory / "data" +
+              ": another process uses this directory; each replica needs a directory of its own");
     posix_file_system observer(directory / "data", posix_file_system::access::unlocked);
     CHECK(observer.is_locked_by_other_process());
   }

@@ -74,7 +74,7 @@ TEST_CASE("trace: an entry shows a replica's request, and other data as bytes") 
   };
   CHECK(traced(encode_request({{"C001", "M1"}, {"SET", "k", "v"}})) ==
         R"({"type":"data","id":{"client":"C001","MID":"M1"},"command":["SET","k","v"]})");
-  CHECK(traced(raft::entry_data("a\xFF")) == R"({"type":"data","bytes":"a?"})");
+  CHECK(traced(raft::entry_data("a\xFF")) == R"({"type":"data","bytes":"a\\xff"})");
 }
 
 /// Increment `format_version` when any of these lines changes.
@@ -142,7 +142,7 @@ TEST_CASE("trace: long strings are truncated but remain distinguishable") {
 }
 
 TEST_CASE("trace: arbitrary bytes produce valid JSON") {
-  CHECK(trace::parse(to_trace_json(std::string("\xFF{\"a\":1}"))).text == "?{\"a\":1}");
+  CHECK(trace::parse(to_trace_json(std::string("\xFF{\"a\":1}"))).text == "\\xff{\"a\":1}");
   // Try every byte value at every position.
   for (int byte = 0; byte < 256; ++byte)
     for (std::size_t position = 0; position < 11; ++position) {
@@ -373,6 +373,22 @@ TEST_CASE("memory_sink: keeps the oldest records and calls on_full once") {
   CHECK(records.records.size() < 10'000);
   CHECK(lines.find("before") == lines.npos);
   CHECK(lines.find("after") == lines.npos);
+}
+
+TEST_CASE("trace content: any bytes can be read back") {
+  const std::vector<std::string> parts{"",   "\\",   "x",    "80",   "5c",
+                                       "5C", "\x80", "\xC3", "\xA4", std::string(1, '\0')};
+  for (std::size_t choice = 0; choice < 10'000; ++choice) {
+    std::string bytes;
+    for (auto rest = choice; rest > 0; rest /= parts.size())
+      bytes += parts[rest % parts.size()];
+    REQUIRE(trace::parse(to_trace_json(bytes)).bytes() == bytes);
+  }
+}
+
+TEST_CASE("trace content: a floating-point number keeps its value") {
+  CHECK(to_trace_json(-0.25) == "-0.25");
+  CHECK(to_trace_json(std::numeric_limits<double>::infinity()) == R"("inf")");
 }
 
 } // namespace troupe::test::recorder_test

@@ -1,5 +1,6 @@
 #include "testkit/check/replay/machine_checker.hpp"
 
+#include "actors/state/running_command.hpp"
 #include "protocol/quote.hpp"
 
 #include <fmt/format.h>
@@ -27,6 +28,7 @@ struct contract_violation : std::runtime_error {
 /// Returns the result of `call`. If the state machine throws, the violation says what it was doing.
 template <class Call>
 auto naming_errors(std::string_view activity, const command& cmd, Call call) {
+  const actors::running_command running(cmd);
   try {
     return call();
   } catch (const contract_violation&) {

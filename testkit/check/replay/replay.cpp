@@ -1,5 +1,6 @@
 #include "testkit/check/replay/replay.hpp"
 
+#include "actors/state/running_command.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
 
@@ -46,7 +47,10 @@ struct replica_model final : model {
   wall_time time; ///< of the last write
 
   bool is_read(const observation& op) const override { return state.is_read(op.command); }
-  bool matches(const observation& op) override { return state.read(op.command, time) == op.reply; }
+  bool matches(const observation& op) override {
+    const actors::running_command running(op.command);
+    return state.read(op.command, time) == op.reply;
+  }
   std::vector<request_id> begin_entry(const raft::entry& entry) override {
     const auto request = decode_request(entry);
     return request ? std::vector{request->id} : std::vector<request_id>();
@@ -56,6 +60,7 @@ struct replica_model final : model {
     if (!request || is_retry)
       return std::nullopt;
     time = entry.time;
+    const actors::running_command running(request->command);
     return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});
   }
 };

@@ -45,6 +45,7 @@ std::string request_key(const value& id) { return id["client"].text + ' ' + id["
 
 void history_collector::add(const trace_record& record) {
   start_time_ = std::min(start_time_.value_or(record.sent), record.sent);
+  has_custom_state_ = has_custom_state_ || record.event == "state_machine";
   if (record.kind != event_kind::message)
     return attempts_.add(record);
   for (const auto& request : requests_in(record))
@@ -65,6 +66,7 @@ client_history history_collector::finish() {
     return result;
   }
   result.has_log_gaps = has_log_gaps_;
+  result.has_other_commands = result.has_custom_state = has_custom_state_;
   result.log = std::move(log_);
   std::vector<std::size_t> position(observations_.size(),
                                     observations_.size()); // observation index -> operation index
@@ -125,7 +127,7 @@ void history_collector::on_reply(const trace_record& record, const value& reply)
   op.return_time = std::max(record.begin, op.call_time);
   // A server's reply is truncated with its framing, and so differs from the same value in a request.
   if (reply.has("result") && !is_truncated(reply["bytes"].text))
-    op.reply = reply["result"].text;
+    op.reply = reply["result"].bytes();
   any_truncated_ = any_truncated_ || has_truncated_text(reply);
 }
 
@@ -174,7 +176,8 @@ replay_result replay_log(const timeline& timeline, const client_history& observe
       return {.unknown_reason = "replaying a server's log needs troupe-server-tools"};
     return {.mismatches = server_replay(timeline, observed)};
   }
-  if (std::ranges::any_of(observed.observations, is_custom, &replay::observation::command))
+  if (observed.has_custom_state ||
+      std::ranges::any_of(observed.observations, is_custom, &replay::observation::command))
     return {.unknown_reason = "the commands are those of a custom state machine"};
   actors::key_value_store replica;
   return {.mismatches = replay::check(observed.observations, observed.log, replica)};

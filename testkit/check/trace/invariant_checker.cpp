@@ -53,7 +53,7 @@ class invariant_checker {
       return report(fmt::format("violation recorded by the run: {}", record.text), {&record});
     if (record.event == "start")
       return on_start(record.replica);
-    if (record.event == "crash")
+    if (record.ends_role())
       states_[record.replica].lease_until = 0;
     if (record.kind != event_kind::message)
       return;
@@ -111,11 +111,21 @@ class invariant_checker {
     }
     if (delta.has("last_index"))
       state.last_index = delta["last_index"].number();
+    if (!before.term && delta.has("last_term"))
+      forget_lost_entries(state, delta["last_term"].number());
     if (state.role == "leader")
       check_leader(record, state, before);
     if (delta.has("lease_until"))
       check_lease(record, state, static_cast<std::int64_t>(delta["lease_until"].number()));
     state.last_change = &record;
+  }
+
+  /// A crash can lose writes that the trace has, and a kill can lose the records of writes that are durable.
+  /// So the log from before a restart counts only if it has the entry with which the process begins.
+  static void forget_lost_entries(replica_state& state, std::uint64_t last_term) {
+    const auto last = state.log.find(state.last_index);
+    const bool is_confirmed = last != state.log.end() && last->second == last_term;
+    state.log.erase(is_confirmed ? std::next(last) : state.log.begin(), state.log.end());
   }
 
   void check_leader(const trace_record& record, replica_state& state, const role_snapshot& before) {

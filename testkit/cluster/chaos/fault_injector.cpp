@@ -169,7 +169,7 @@ void fault_injector::repair(const fault& spec, replica_id id) {
 /// Where faults overlap, the worst one applies.
 void fault_injector::apply_active_faults() {
   configure_nodes();
-  configure_network();
+  driver_.network().change_at_once([this] { configure_network(); });
   driver_.on_faults_changed(!active_.empty());
 }
 

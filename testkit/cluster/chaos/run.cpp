@@ -130,11 +130,8 @@ class chaos_run {
 
   run_result finish() {
     driver_->verify(result_);
-    for (const auto& violation : violations_) {
-      if (recorder_)
-        recorder_->record_violation("", violation, cluster_.now());
-      result_.violations.push_back(violation);
-    }
+    result_.violations.insert(result_.violations.end(), violations_.begin(), violations_.end());
+    cluster_.trace_violations(result_.violations);
     monitor_.count_progress(cluster_);
     result_.elapsed = cluster_.now() - start_;
     for (auto id : cluster_.ids())

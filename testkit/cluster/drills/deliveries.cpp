@@ -133,7 +133,7 @@ void runner::deliver_message(const held_message& message) {
   log_event(fmt::format("{} <- {}  {}{}", format_id(message.to), format_id(message.from),
                         describe(decode(message.to, message.bytes)),
                         cluster_.running(message.to) ? "" : "  (lost: replica is down)"));
-  cluster_.deliver(message.to, message.bytes, cluster_.now());
+  cluster_.deliver(message, cluster_.now());
   run_until_idle();
 }
 
@@ -165,8 +165,10 @@ void runner::execute(const deliver& step) {
 }
 
 void runner::execute(const drop& step) {
-  for (auto number : find_required(step.messages, false))
-    take(number);
+  for (auto number : find_required(step.messages, false)) {
+    decoded_.erase(number);
+    cluster_.drop(number);
+  }
 }
 
 void runner::execute(const duplicate& step) {

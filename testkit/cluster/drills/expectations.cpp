@@ -41,6 +41,8 @@ void runner::fail(std::string expected, std::string actual) const {
 }
 
 failure runner::make_failure(const statement& stmt, mismatch error) {
+  cluster_.trace_violations({fmt::format("failed check: line {}: expected {}, but got {}", stmt.line,
+                                         error.expected, error.actual)});
   return {stmt.line, stmt.text, std::move(error.expected), std::move(error.actual), describe_state()};
 }
 
@@ -211,8 +213,9 @@ std::optional<failure> runner::verify_final_state() {
 
 // ---- entry point
 
-std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger) {
-  return runner(parsed, logger).run_drill();
+std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger,
+                                 trace::recorder* recorder) {
+  return runner(parsed, logger, recorder).run_drill();
 }
 
 } // namespace troupe::testkit::drills

@@ -78,11 +78,12 @@ replica_id client_names::id_of(const std::string& name) {
   return ids_.try_emplace(name, replica_id{next}).first->second;
 }
 
-cluster_setup make_cluster_setup(const setup& config, client_names& clients) {
+cluster_setup make_cluster_setup(const setup& config, client_names& clients, trace::recorder* recorder) {
   const log_builder builder(config, clients);
   cluster_setup options;
   options.replicas = config.replicas;
   options.seed = config.seed;
+  options.recorder = recorder;
   options.wire = wire_format::course_json;
   options.sends_any_command = true;
   options.raft = config.raft;

@@ -24,6 +24,6 @@ class client_names {
 
 /// Returns cluster options with the drill's initial logs. Client entries use the MIDs of the cluster's
 /// first requests, in the order of `config.entries`.
-cluster_setup make_cluster_setup(const setup& config, client_names& clients);
+cluster_setup make_cluster_setup(const setup& config, client_names& clients, trace::recorder* recorder);
 
 } // namespace troupe::testkit::drills

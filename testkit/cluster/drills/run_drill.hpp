@@ -26,6 +26,8 @@ using event_logger = std::function<void(const std::string&)>;
 
 /// Runs the statements, then checks the Raft invariants and the linearizability of all replies. Returns the
 /// first failure, or nullopt.
-std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger = nullptr);
+/// @param recorder  optional; gets a whole trace, with the statements and the failure
+std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger = nullptr,
+                                 trace::recorder* recorder = nullptr);
 
 } // namespace troupe::testkit::drills

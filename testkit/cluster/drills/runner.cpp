@@ -35,14 +35,17 @@ std::string renumber_ids(const std::string& text, std::size_t replicas) {
   return out;
 }
 
-runner::runner(const parsed_drill& parsed, event_logger logger)
-    : drill_(parsed), logger_(std::move(logger)), cluster_(make_cluster_setup(parsed.setup, clients_)) {
+runner::runner(const parsed_drill& parsed, event_logger logger, trace::recorder* recorder)
+    : drill_(parsed), logger_(std::move(logger)),
+      cluster_(make_cluster_setup(parsed.setup, clients_, recorder)) {
   for (auto self : cluster_.ids()) {
     std::vector<std::string> peers;
     for (auto id : cluster_.ids())
       if (id != self)
         peers.push_back(to_string(id));
     codecs_.emplace_back(json::directory(to_string(self), peers), json::limits{});
+    if (recorder)
+      recorder->record_event("name", to_string(self), format_id(self), cluster_.now());
   }
   cluster_.network().hold(true, false);
   cluster_.on_delivery_status([this](replica_id from, replica_id to, std::string_view bytes,
@@ -58,6 +61,11 @@ runner::runner(const parsed_drill& parsed, event_logger logger)
         cluster_.register_request(entry.write, clients_.id_of(entry.client), single_attempt);
 }
 
+runner::~runner() {
+  if (cluster_.recorder())
+    cluster_.recorder()->end(cluster_.now());
+}
+
 void runner::log_event(const std::string& text) const {
   if (logger_)
     logger_(fmt::format("{:12.6f} s  {}", in_seconds(cluster_.now().since_start), text));
@@ -67,6 +75,7 @@ std::optional<failure> runner::run_drill() {
   for (const auto& stmt : drill_.statements) {
     if (logger_)
       logger_(fmt::format("{}: {}", stmt.line, stmt.text));
+    cluster_.trace_note("statement", fmt::format("{}: {}", stmt.line, stmt.text));
     if (!stmt.text.starts_with("expect"))
       rejections_.clear();
     try {
@@ -186,12 +195,14 @@ void runner::execute(const change_process& step) {
 }
 
 void runner::execute(const cut& step) {
-  for (auto from : step.from)
-    for (auto to : step.to) {
-      cluster_.network().cut_one_way(from, to);
-      if (step.both_ways)
-        cluster_.network().cut_one_way(to, from);
-    }
+  cluster_.network().change_at_once([&] {
+    for (auto from : step.from)
+      for (auto to : step.to) {
+        cluster_.network().cut_one_way(from, to);
+        if (step.both_ways)
+          cluster_.network().cut_one_way(to, from);
+      }
+  });
 }
 
 void runner::execute(const heal&) { cluster_.heal(); }
@@ -227,10 +238,8 @@ void runner::execute(const wait& step) { cluster_.run_for(step.time); }
 void runner::execute(const run& step) {
   auto& network = cluster_.network();
   network.hold(false);
-  for (auto number : find({}, true)) {
-    const auto message = take(number);
-    cluster_.deliver(message.to, message.bytes, cluster_.now() + link_delay);
-  }
+  for (auto number : find({}, true))
+    cluster_.deliver(take(number), cluster_.now() + link_delay);
   cluster_.run_for(step.time);
   network.hold(true, false);
   // Let scheduled deliveries complete. Responses to them are held.

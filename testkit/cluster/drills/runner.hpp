@@ -16,7 +16,12 @@ std::string format_id(replica_id id);
 
 class runner {
  public:
-  runner(const parsed_drill& parsed, event_logger logger);
+  runner(const parsed_drill& parsed, event_logger logger, trace::recorder* recorder);
+  /// Ends the trace.
+  ~runner();
+  runner(const runner&) = delete;
+  runner& operator=(const runner&) = delete;
+
   std::optional<failure> run_drill();
 
  private:

@@ -133,14 +133,18 @@ export class Arrows {
     const stringCount = t.header.strings.length;
     const replicaIds = t.replicas.map((name, r) => (t.header.strings.includes(name) ? t.header.strings.indexOf(name) : stringCount + r));
     const found: { row: number; arrival: number; sent: number; arrived: number; from: number; to: number; outcome: DeliveryOutcome }[] = [];
+    // Whether the record ends the flight that its cause has begun: at the receiver, or in a drill.
+    const isDroppedLater = (row: number) => {
+      const [outcome, cause] = [t.text(outcomeOf[row]), t.causes[row]];
+      const wasHeld = cause >= 0 && t.text(outcomeOf[cause]) === "held" && to[cause] === to[row];
+      return cause >= 0 && t.kind(cause) === Kind.network && (outcome === "dead" || outcome === "full" || (outcome === "lost" && wasHeld));
+    };
     const arrivalsOf = (row: number) =>
-      [...t.effectsOf(row)].filter((e) => (t.kind(e) === Kind.message ? inputTypes.includes(t.type(e)) : ["dead", "full"].includes(t.text(outcomeOf[e]))));
+      [...t.effectsOf(row)].filter((e) => (t.kind(e) === Kind.message ? inputTypes.includes(t.type(e)) : isDroppedLater(e)));
     for (let row = 0; row < t.count; ++row) {
       if (t.kind(row) === Kind.network) {
         const outcome = t.text(outcomeOf[row]);
-        // Dropped at the receiver. The record of the send already produces the arrow.
-        const cause = t.causes[row];
-        if ((outcome === "dead" || outcome === "full") && cause >= 0 && t.kind(cause) === Kind.network) continue;
+        if (isDroppedLater(row)) continue;
         const at = t.begin[row];
         const base = { row, sent: this.sendTime(row), from: from[row], to: to[row] };
         if (outcome === "lost" || outcome === "partitioned" || outcome === "dead" || outcome === "full") {
@@ -157,7 +161,7 @@ export class Arrows {
         const isDuplicated = outcome === "duplicated" || ends.length > 1;
         for (const end of ends) {
           const isDead = t.kind(end) === Kind.network;
-          const arrivalOutcome = isDead ? DeliveryOutcome.dead : isDuplicated ? DeliveryOutcome.duplicated : DeliveryOutcome.arrived;
+          const arrivalOutcome = t.text(outcomeOf[end]) === "lost" ? DeliveryOutcome.lost : isDead ? DeliveryOutcome.dead : isDuplicated ? DeliveryOutcome.duplicated : DeliveryOutcome.arrived;
           found.push({ ...base, arrival: end, arrived: t.begin[end] - queued[end], outcome: arrivalOutcome });
         }
         if (ends.length === 0) found.push({ ...base, arrival: -1, arrived: at, outcome: DeliveryOutcome.inFlight });

@@ -6,7 +6,8 @@ import type { Trace } from "./trace";
 
 /** The moment that shows the first violation. Undefined if the run has none. */
 export function firstViolation(trace: Trace): Bookmark | undefined {
-  const { state, summary: label, rows } = trace.header.verdict;
+  const { state, summary, rows } = trace.header.verdict;
+  const label = trace.withNames(summary);
   if (state !== "violation") return undefined;
   const { culprit } = trace.operations;
   const row = rows.at(-1) ?? culprit?.attempts.at(-1)?.row ?? -1;

@@ -15,6 +15,10 @@ export interface Fault {
 }
 
 const replicaIdPattern = /\b[0-9A-F]{4}\b/g;
+/** What an in-process cluster records: `SUBJECT: STATE` for each change, and `SUBJECT ends`. */
+const conditionPattern = /^(partition|link quality|[a-z ]+ of [0-9A-F]{4})(?:: (.*)| ends)$/;
+/** A simulator ends all replicas within this time, in ns. That is no fault. */
+const shutdownTime = 1e9;
 
 export function findFaults(trace: Records): Fault[] {
   const all: Fault[] = [];
@@ -29,17 +33,26 @@ export function findFaults(trace: Records): Fault[] {
     active.set(name, fault);
     all.push(fault);
   };
+  const replicasIn = (text: string) => (text.match(replicaIdPattern) ?? []).map((id) => trace.header.replicas.indexOf(id)).filter((r) => r >= 0);
+  const hasConditions = trace.notes.some((n) => n.event === "fault" && conditionPattern.test(n.text));
   for (const { row, event, replica, text } of trace.notes) {
     const from = trace.begin[row];
     const base = { from, to: trace.last, row };
-    const replicas = (text.match(replicaIdPattern) ?? []).map((n) => trace.replicas.indexOf(n)).filter((r) => r >= 0);
+    const replicas = replicasIn(text);
     // A replica that died by itself has two notes: the crash and the violation.
     const death = trace.isForeign && !["", "killed by the scenario"].includes(text) ? "died" : "killed";
     if (event === "crash" && !active.has(`kill ${replica}`)) start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: death });
+    if ((event === "exit" || event === "unknown") && from < trace.last - shutdownTime && !active.has(`kill ${replica}`))
+      start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: event === "exit" ? "exited" : "is no longer traced" });
     if (event === "start") close(`kill ${replica}`, from);
     if (event === "crash" || event === "resume") close(`pause ${replica}`, from);
     if (event === "pause") start(`pause ${replica}`, { ...base, kind: "pause", replicas: [replica], label: "paused" });
     if (event !== "fault") continue;
+    const [, subject, state] = conditionPattern.exec(text) ?? [];
+    if (subject && state === undefined) close(subject, from);
+    // In `0000 from 0001 0002; 0003 to 0004`, the smaller side of each cut comes first.
+    else if (subject === "partition") start(subject, { ...base, kind: "partition", replicas: replicasIn(state.replace(/ (from|to) [^;]*/g, "")), label: trace.withNames(text) });
+    else if (subject) start(subject, { ...base, kind: "other", replicas, label: trace.withNames(text) });
     if (text.startsWith("part_end")) close("partition", from);
     else if (text.startsWith("part_") && replicas.length > 0) start("partition", { ...base, kind: "partition", replicas, label: text });
     // A fault of all links is `loss 0.1`, and later `loss ends`.
@@ -47,8 +60,9 @@ export function findFaults(trace: Records): Fault[] {
     if (linkFault?.[2] === "ends") close(linkFault[1], from);
     else if (linkFault) start(linkFault[1], { ...base, kind: "other", replicas: [], label: text });
     if (text.startsWith("all faults end")) for (const [name, fault] of active) if (fault.kind !== "kill") close(name, from);
-    // Chaos runs number their faults: `f3 at 0.2 s for 0.4 s: partition 0002`, and later `f3 ends`.
-    const chaosFault = /^(f\d+) (?:at [^:]*: (.*)|(ends))$/.exec(text);
+    // Chaos runs number their faults: `f3 at 0.2 s for 0.4 s: partition 0002`, and later `f3 ends`. That is
+    // the plan, so the conditions take precedence.
+    const chaosFault = hasConditions ? null : /^(f\d+) (?:at [^:]*: (.*)|(ends))$/.exec(text);
     if (chaosFault?.[3]) close(chaosFault[1], from);
     else if (chaosFault) {
       const label = chaosFault[2];

@@ -69,7 +69,7 @@ export class Records {
   /** The time of each row. Rows of the same nanosecond differ by a fraction of it: see `breakTies`. */
   readonly begin: Float64Array;
   readonly causes: Int32Array;
-  /** The names of servers, and the ids of other replicas. */
+  /** The names of servers, the numbers of a drill's replicas, and the ids of other replicas. */
   readonly replicas: string[];
   readonly isForeign: boolean;
   /** The notes other than output. */
@@ -116,6 +116,11 @@ export class Records {
   /** The name of the server with this id. Any other id is returned as it is. */
   nameOf(id: string): string {
     return Object.hasOwn(this.header.names, id) ? this.header.names[id] : id;
+  }
+
+  /** Replaces the ids in a sentence with their names. */
+  withNames(text: string): string {
+    return text.replace(/(?<![\w."])[0-9A-F]{4}(?![\w"])/g, (id) => this.nameOf(id));
   }
 
   isOutput(row: number): boolean {
@@ -217,7 +222,7 @@ export class Records {
   }
 
   private readNotes(): Note[] {
-    const rows = this.int32Column("note_row").filter((row) => !this.isOutput(row) && this.type(row) !== "name");
+    const rows = this.int32Column("note_row").filter((row) => !this.isOutput(row) && !["name", "state_machine"].includes(this.type(row)));
     const all = Array.from(rows, (row) => ({ row, event: this.type(row), replica: this.replica(row), text: this.noteOf(row) }));
     // A killed process cannot record its own crash. Fall back to the simulator's fault notes.
     const hasProcessNotes = all.some((n) => n.event === "crash" || n.event === "pause");
@@ -253,7 +258,7 @@ export class Records {
     const from = this.int32Column("from");
     const timesOf = (predicate: (row: number) => boolean) => this.begin.filter((_, row) => predicate(row));
     const recorded = timesOf((row) => this.kind(row) === Kind.network);
-    // Server traces have no network records, so use the received messages instead.
-    return recorded.length > 0 ? recorded : timesOf((row) => this.text(from[row]) === "transport");
+    // Without a simulator, only lost messages have network records, so use the received messages instead.
+    return recorded.length > 0 && this.header.files.some((file) => !file.replica) ? recorded : timesOf((row) => this.text(from[row]) === "transport");
   }
 }

@@ -36,6 +36,8 @@ export interface Band {
 interface ProcessState {
   row: number;
   down: boolean;
+  /** Its trace has ended, while that of others goes on. */
+  isUntraced?: boolean;
   paused: boolean;
 }
 
@@ -71,6 +73,7 @@ export class States {
   /** The state after this row was handled. */
   at(replica: number, row: number): State {
     const process = this.processStateAt(replica, row);
+    if (process?.isUntraced) return { ...unknownState };
     const state = this.changeAt(replica, row);
     // Ignore state from before the last restart.
     if (!state || (process && !process.down && state.row < this.startOf(replica, row)))
@@ -123,7 +126,8 @@ export class States {
     for (const n of this.trace.notes) {
       if (n.replica !== replica) continue;
       if (n.event === "start" || n.event === "resume") processStates.push({ row: n.row, down: false, paused: false });
-      if (n.event === "crash") processStates.push({ row: n.row, down: true, paused: false });
+      if (n.event === "crash" || n.event === "exit") processStates.push({ row: n.row, down: true, paused: false });
+      if (n.event === "unknown") processStates.push({ row: n.row, down: false, paused: false, isUntraced: true });
       if (n.event === "pause") processStates.push({ row: n.row, down: false, paused: true });
     }
     return processStates;
@@ -151,6 +155,8 @@ export class States {
       if (last) last.to = time;
       bands.push({ role, term, from: time, to: this.trace.last, paused, claim });
     }
-    return bands.filter((b) => b.to - b.from >= 1 || b.role === "leader" || b.role === "down");
+    // In a drill, whole elections take no time.
+    const isDrill = this.trace.notes.some((n) => n.event === "statement");
+    return bands.filter((b) => b.to - b.from >= 1 || (isDrill && b.role !== "unknown") || b.role === "leader" || b.role === "down");
   }
 }

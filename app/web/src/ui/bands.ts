@@ -62,7 +62,7 @@ export function drawFaultRows(scene: Scene): void {
   ctx.textBaseline = "middle";
   for (const n of scene.trace.notes) {
     const at = scene.trace.begin[n.row];
-    if (n.replica >= 0 || n.event === "end" || n.text.startsWith("leader is ") || at < view.from || at > view.to) continue;
+    if (n.replica >= 0 || n.event === "end" || n.event === "statement" || n.text.startsWith("leader is ") || at < view.from || at > view.to) continue;
     ctx.fillStyle = n.event === "violation" ? theme.error : theme.muted;
     ctx.fillRect(scene.x(at) - 0.75, layout.faultsTop, 1.5, sizes.fault - 2);
   }

@@ -40,7 +40,7 @@ export class Details {
       ...(this.isViolationRow(row) && !this.trace.isForeign ? [element("p", "violation", this.violation!.label)] : []),
       element("h2", "", titleOf(record)),
       this.trace.isForeign ? element("p", "hint", this.sentence(record)) : this.fields(record),
-      ...(note && !this.trace.isOutput(row) ? [element("p", "note", note)] : []),
+      ...(note && !this.trace.isOutput(row) ? [element("p", "note", record.type === "statement" ? note : this.trace.withNames(note))] : []),
       ...(this.trace.isForeign ? [] : this.describe(operation ?? this.operationIn(contents.content))),
       ...this.content(record, contents.content),
       ...this.output(record),
@@ -53,7 +53,7 @@ export class Details {
   private content(record: Row, json: string): HTMLElement[] {
     if (!json || json === "{}") return [];
     if (record.kind === Kind.network) return [element("pre", "content", indentJson(String(JSON.parse(json).body ?? "")))];
-    const withNames = json.replace(/"(?:from|to|leader|id)":"([0-9A-F]{4})"/g, (field, id: string) => (this.trace.nameOf(id) === id ? field : `${field} (${this.trace.nameOf(id)})`));
+    const withNames = json.replace(/"(?:from|to|leader|id|voted_for)":"([0-9A-F]{4})"/g, (field, id: string) => (this.trace.nameOf(id) === id ? field : `${field} (${this.trace.nameOf(id)})`));
     return [element("h3", "", "Content"), element("pre", "content", indentJson(withNames))];
   }
 

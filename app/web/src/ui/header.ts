@@ -31,7 +31,8 @@ export function renderHeader(trace: Trace, jumpToViolation: () => void): void {
 }
 
 function showVerdict(trace: Trace, jumpToViolation: () => void): void {
-  const { state, summary } = trace.header.verdict;
+  const { state } = trace.header.verdict;
+  const summary = trace.withNames(trace.header.verdict.summary);
   const container = find("#verdict");
   container.dataset.state = state;
   if (state !== "violation") {

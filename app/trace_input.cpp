@@ -1,0 +1,98 @@
+#include "app/trace_input.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace troupe::app {
+
+namespace {
+
+using run_files = std::vector<trace::recording>;
+
+void warn(std::FILE* out, const std::string& path, std::string_view text) {
+  fmt::print(out, "{}{}: {}\n", out == stderr ? program_name() + ": " : "", path, text);
+}
+
+run_files read_recordings(const std::vector<std::string>& paths, std::FILE* warnings) {
+  run_files files;
+  for (const auto& path : paths)
+    try {
+      // A process can be killed before it has written its header.
+      if (const auto text = read_file(path); text.empty() && (!files.empty() || &path != &paths.back()))
+        warn(warnings, path, "is empty");
+      else
+        files.push_back(trace::read(text, path));
+    } catch (const trace::read_error& error) {
+      throw usage_error(fmt::format("{}: {}", path, error.what()));
+    }
+  return files;
+}
+
+void list_runs(const std::vector<run_files>& runs) {
+  const auto start_of = [](const run_files& files) {
+    return std::ranges::min_element(files, {}, &trace::recording::start_time)->start_time;
+  };
+  const auto seconds = [](std::int64_t ns) { return static_cast<double>(ns) / 1e9; };
+  fmt::print(stderr, "run  start (s)  length (s)  requests  leaders  files\n");
+  for (std::size_t number = 0; const auto& files : runs) {
+    auto end = start_of(files);
+    std::size_t requests = 0;
+    std::size_t leaders = 0;
+    for (const auto& file : files) {
+      end = std::max(end, file.end_time());
+      for (const auto& record : file.records) {
+        requests += trace::requests_in(record).size();
+        leaders += record.raft.find(R"("role":"leader")") != std::string::npos ? 1 : 0;
+      }
+    }
+    fmt::print(stderr, "{:>3} {:>10.1f} {:>11.1f} {:>9} {:>8}  {}{}\n", ++number,
+               seconds(start_of(files) - start_of(runs.front())), seconds(end - start_of(files)), requests,
+               leaders, files.front().path,
+               files.size() > 1 ? fmt::format(" and {} more", files.size() - 1) : "");
+  }
+}
+
+} // namespace
+
+void trace_input::add_options(CLI::App& command) {
+  const auto expand = [this](const std::vector<std::string>& names) {
+    for (const auto& name : names) {
+      std::error_code ignored;
+      auto paths = std::filesystem::exists(name, ignored) ? std::vector<std::string>()
+                                                          : trace::replica_trace_paths(name);
+      if (paths.empty())
+        paths.push_back(name);
+      files.insert(files.end(), paths.begin(), paths.end());
+    }
+  };
+  command
+      .add_option_function<std::vector<std::string>>(
+          "files", expand, "Trace files, or the value of TROUPE_TRACE; - reads standard input")
+      ->required();
+  command
+      .add_option("--run", run,
+                  "Which run to read, from 1, if the files are of several. Without it, they are listed")
+      ->check(CLI::Range(1, 1'000'000));
+}
+
+trace::timeline trace_input::read(std::FILE* warnings) const {
+  reject_duplicate_inputs(files);
+  auto runs = trace::group_into_runs(read_recordings(files, warnings));
+  if (run > runs.size())
+    throw usage_error(fmt::format("--run {}: the files are of {}", run, pluralize(runs.size(), "run")));
+  if (run == 0 && runs.size() > 1) {
+    list_runs(runs);
+    throw usage_error(fmt::format("the files are of {} runs: choose one with --run", runs.size()));
+  }
+  auto& chosen = runs[run == 0 ? 0 : run - 1];
+  for (const auto& file : chosen)
+    if (!file.complete)
+      warn(warnings, file.path,
+           file.parse_error.empty() ? "no end record: the process was killed or is still running"
+                                    : file.parse_error);
+  if (const auto reason = trace::check_same_run(chosen); !reason.empty())
+    throw usage_error(reason);
+  return trace::timeline(std::move(chosen));
+}
+
+} // namespace troupe::app

@@ -1,0 +1,24 @@
+#pragma once
+// The trace files that a command of troupe-trace or troupe-check reads.
+
+#include "actors/trace/reader.hpp"
+#include "app/command_line.hpp"
+
+#include <cstdio>
+
+namespace troupe::app {
+
+struct trace_input {
+  std::vector<std::string> files;
+  std::size_t run = 0; ///< from 1; 0: the files must be of one run
+
+  /// Adds the files as the last argument, and --run. A name that is only the prefix of replicas' files stands
+  /// for those.
+  void add_options(CLI::App& command);
+  /// Reads the files, and merges those of the run. Throws usage_error; if a run must be chosen, it first
+  /// lists them on standard error.
+  /// @param warnings  gets a line for each incomplete file of the run
+  trace::timeline read(std::FILE* warnings = stderr) const;
+};
+
+} // namespace troupe::app

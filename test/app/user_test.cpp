@@ -1,0 +1,128 @@
+// What a user learns from the test cases of user_tests.cpp, and from the traces of replicas and drills.
+
+#include "test/app/sim_support.hpp"
+#include "test/support/replica_processes.hpp"
+
+#include <doctest/doctest.h>
+
+namespace troupe::test::user_test {
+
+namespace {
+
+struct user_directory : temp_directory {
+  /// Runs a shell command, and returns both its outputs.
+  std::string run(const std::string& command, int status, const std::vector<std::string>& parts = {}) const {
+    const auto result = run_printed(*this, "ulimit -c 0; " + command + "; exit $?");
+    auto output = result.out + result.err;
+    INFO(command, ": ", output);
+    CHECK(result.status == status);
+    for (const auto& part : parts)
+      CHECK_MESSAGE(contains(output, part), part);
+    return output;
+  }
+};
+
+std::string rest_of_line(const std::string& text, const std::string& label) {
+  REQUIRE(contains(text, label));
+  const auto begin = text.find(label) + label.size();
+  return text.substr(begin, text.find('\n', begin) - begin);
+}
+
+} // namespace
+
+TEST_CASE_FIXTURE(user_directory,
+                  "user: a failed check prints its values, and the commands that lead to its page") {
+  const auto output =
+      run("user_tests -tc='wrong*'", 1, {"blue == red", "[0000, 0001, 0002] == []", "seed 1"});
+  CHECK_MESSAGE(!contains(output, "{?}"), output);
+  run(rest_of_line(run(rest_of_line(output, "to trace it: "), 1), "to see its trace: "), 0);
+  run("troupe-check trace traces/*", 1, {"failed check: user_tests.cpp:", "blue == red"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: a trace has what verify finds, and each cluster has its own") {
+  for (int round = 0; round < 2; ++round)
+    run("TROUPE_TRACE_DIR=a/b user_tests -tc=forgets", 1, {"complete snapshots", "seed 7"});
+  for (const std::string name : {"forgets-seed7", "forgets-seed7-2"})
+    run("troupe-check trace a/b/" + name + ".jsonl", 1, {"complete snapshots"});
+}
+
+TEST_CASE_FIXTURE(user_directory,
+                  "user: a correct run is no violation, whatever its bytes or commands mean") {
+  run("TROUPE_TRACE_DIR=. user_tests -tc='bytes,own meaning'", 0);
+  run("troupe-check trace bytes*", 0, {"13 client operations"});
+  run("troupe-trace export --to history bytes* | troupe-check history -", 0);
+  run(R"(sed '/send_reply/s/x81/x80/' bytes* | troupe-check trace -)", 1, {"not linearizable"});
+  run("troupe-check trace own*", 2, {"custom state machine"});
+}
+
+TEST_CASE_FIXTURE(user_directory,
+                  "user: a state machine's crash leaves the seed, the command and the trace") {
+  const std::string crash = R"(the state machine has crashed at the command ABORT now\x80)";
+  run("user_tests -tc=crashes", 134, {crash, "seed 7", "-tc=crashes", "test case CRASHED"});
+  run("TROUPE_TRACE_DIR=t user_tests -tc='chaos crashes'", 134, {crash, ".seed = 7"});
+  run("troupe-check trace t/*", 1, {crash});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: a chaos run that breaks the user's invariant is shrunk and traced") {
+  run("TROUPE_TRACE_DIR=t user_tests -tc=invariant", 1,
+      {"custom invariant: after ADD", "too many", "t/invariant-seed1-2.jsonl"});
+  CHECK(run("user_tests -tc=invariant | grep -c '^  [fr][0-9]* at '", 0) == "2\n");
+  run("troupe-check trace t/invariant-seed1-2.jsonl", 1, {"too many"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: a trace that cannot be written gets one error") {
+  write("file", "start 1 replica\n");
+  run("TROUPE_TRACE_DIR=file/t user_tests -tc=fixture", 1, {"TROUPE_TRACE_DIR: file/t: Not a directory"});
+  CHECK(run("troupe-sim drill file --html file/t", 2) == "troupe-sim: file/t: Not a directory\n");
+  CHECK(run("TROUPE_TRACE=file/t troupe-replica 9 0001", 2) ==
+        "troupe-replica: file/t.0001: Not a directory\n");
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: a drill's trace has a violation only if the drill expects one") {
+  for (const auto& file : std::filesystem::directory_iterator(TROUPE_TEST_DIR "/drills")) {
+    REQUIRE(run_process(*this, {TROUPE_SIM, "drill", file.path(), "--trace", "t"}).status == 0);
+    const auto checked = run_process(*this, {TROUPE_CHECK, "trace", "t"});
+    INFO(file.path().string(), ": ", checked.out, checked.err);
+    CHECK(checked.status <= 2);
+    CHECK((checked.status == 1) == contains(file_contents(file.path()), "\nexpect violation"));
+  }
+  write("wrong.txt", "start 3 replicas\nexpect leader 2\n");
+  run("troupe-sim drill wrong.txt --trace t", 1);
+  run("troupe-check trace t", 1, {"line 2: expected leader 2"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: no replica erases an earlier trace, and their runs are told apart") {
+  const sim::watchdog guard;
+  replica_processes::config setup{
+      .executable = TROUPE_REPLICA, .replicas = 1, .options = {"--trace", *this / "t"}};
+  std::string files = "t t.2";
+  SUBCASE("with the option") {}
+  SUBCASE("with the variable") {
+    setup.executable =
+        write("replica", "#!/bin/sh\nTROUPE_TRACE='" + *this / "t" + "' exec '" TROUPE_REPLICA "' \"$@\"\n");
+    std::filesystem::permissions(setup.executable, std::filesystem::perms::owner_all);
+    setup.options.clear();
+    files = "t";
+  }
+  for (int round = 0; round < 2; ++round) {
+    replica_processes cluster(setup, guard);
+    REQUIRE(eventually([&] {
+      cluster.poll(0, [](const auto&) {});
+      return !cluster.connected().empty();
+    }));
+    cluster.kill({{0}});
+  }
+  run("troupe-check trace " + files, 3, {"\n  2 ", "the files are of 2 runs: choose one with --run"});
+  run("troupe-trace stats --run 2 " + files, 0, {".2: "});
+  run("troupe-trace stats --run 3 " + files, 2, {"--run 3: the files are of 2 runs"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: a run with too few messages names the policy that passes it") {
+  write("busy.json", R"({"lifetime": 30, "replicas": 5, "requests": 1500, "mix": 0.2})");
+  run("troupe-sim busy.json --seed 1 --trace t", 1, {"fewer than", "TROUPE_REPLICATION=all"});
+  run("TROUPE_REPLICATION=all troupe-sim busy.json --seed 1 --trace t", 0);
+  run("head -n 1 t", 0, {"troupe-sim --replication all busy.json --seed 1"});
+  run("TROUPE_REPLICATION=most troupe-replica 9 0001", 2, {"expected quorum or all"});
+}
+
+} // namespace troupe::test::user_test

@@ -1,0 +1,119 @@
+// Test cases as a user writes them. Most fail on purpose: user_test.cpp and app/web/test/sources.test.ts read
+// their output and their traces.
+
+#include "testkit/cluster/doctest_fixture.hpp"
+
+#include <cstdlib>
+
+namespace {
+
+using namespace std::chrono_literals;
+using namespace troupe;
+
+/// Has the commands of the key-value store, with another meaning: GET counts the writes.
+struct counter : small_state_machine<counter> {
+  bool is_read(const command& cmd) const override { return cmd[0] == "GET"; }
+  std::string read(const command&, wall_time) override { return std::to_string(writes + unsaved); }
+  std::string apply(const command& cmd, const apply_context&) override {
+    if (cmd[0] == "ABORT")
+      std::abort();
+    return std::to_string(++(cmd[0] == "FORGET" ? unsaved : writes));
+  }
+  void save(std::string& out) const { write_number(out, writes); }
+  void load(snapshot_parser& in) { writes = in.number(); }
+
+  std::uint64_t writes = 0;
+  std::uint64_t unsaved = 0;
+};
+
+std::unique_ptr<state_machine> make_counter() { return std::make_unique<counter>(); }
+
+struct counters : testkit::cluster_fixture<5, 7> {
+  counters() : cluster_fixture({.make_state = make_counter}) {}
+};
+
+void survive_faults(testkit::test_cluster& cluster) {
+  const auto first = cluster.elect();
+  cluster.run_for(1s);
+  cluster.submit({"SET", "k", "blue"}, testkit::first_client, cluster.ids()[first.value == 0 ? 1 : 0]);
+  cluster.run_for(1s);
+  cluster.isolate({first});
+  cluster.run_for(5s);
+  cluster.heal();
+  cluster.crash_leader();
+  CHECK(cluster.get("k") == "blue");
+}
+
+} // namespace
+
+TEST_CASE_FIXTURE(testkit::cluster_fixture<5>, "fixture") { survive_faults(*this); }
+
+TEST_CASE("option") {
+  testkit::test_cluster cluster({.trace_file = "option.jsonl"});
+  survive_faults(cluster);
+}
+
+TEST_CASE("chaos") {
+  const auto make_put = [](random_source& rng) { return command{"SET", "k", rng.hex_string(8)}; };
+  CHECK(
+      testkit::run_chaos({.make_state = actors::make_key_value_store, .make_command = make_put, .runs = 8}) ==
+      std::nullopt);
+}
+
+TEST_CASE_FIXTURE(testkit::cluster_fixture<3>, "wrong, in each type") {
+  put("k", "blue");
+  CHECK(get("k") == "red");
+  CHECK(leader() == std::nullopt);
+  CHECK(elect() == no_replica);
+  CHECK(term(elect()) == term_number{9});
+  CHECK(commit_index(elect()) == log_index{});
+  CHECK(ids() == std::vector<replica_id>{});
+  CHECK(members(elect()) == raft::configuration{});
+  CHECK(request(0).replied_at == now());
+  CHECK(now() - request(0).sent_at == 0s);
+  CHECK(true_wall_time() == wall_time{});
+  CHECK(request(0).command == command{});
+  CHECK_FALSE(request(0).reply);
+  CHECK(history() == history::operations{});
+  CHECK(verify() == std::vector<std::string>{"a"});
+}
+
+TEST_CASE_FIXTURE(testkit::cluster_fixture<3>, "bytes") {
+  const std::vector<std::string> keys{"\x80", "\x81", "\\x80", "?", "", std::string(1, '\0')};
+  for (const auto& key : keys)
+    put(key, key + "\xC3");
+  execute({"APPEND", "?", "\xA4"});
+  for (const auto& key : keys)
+    get(key);
+}
+
+TEST_CASE_FIXTURE(counters, "own meaning") {
+  put("k", "v");
+  CHECK(get("k") == "1");
+  CHECK(ids().size() == 5);
+}
+
+TEST_CASE_FIXTURE(counters, "forgets") {
+  execute({"FORGET"});
+  execute({"FORGET"});
+}
+
+TEST_CASE_FIXTURE(counters, "crashes") { execute({"ABORT", "now\x80"}); }
+
+TEST_CASE("chaos crashes") {
+  testkit::run_chaos({.make_state = make_counter,
+                      .make_command =
+                          [](random_source&) {
+                            return command{"ABORT", "now\x80"};
+                          },
+                      .seed = 7});
+}
+
+TEST_CASE("invariant") {
+  const auto is_small = [](state_machine& state) {
+    return static_cast<counter&>(state).writes < 2 ? std::nullopt : std::optional<std::string>("too many");
+  };
+  CHECK(testkit::run_chaos({.make_state = make_counter,
+                            .make_command = [](random_source&) { return command{"ADD"}; },
+                            .invariant = is_small}) == std::nullopt);
+}

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <string>
+#include <thread>
+
+namespace troupe::testkit {
+
+class virtual_cluster;
+
+/// Lets the failures of a test find a cluster while it exists: failed checks, and crashes of the process.
+class test_registration {
+ public:
+  explicit test_registration(virtual_cluster& owner);
+  ~test_registration();
+  test_registration(const test_registration&) = delete;
+  test_registration& operator=(const test_registration&) = delete;
+
+  /// From now on, a fatal signal or a sanitizer's error on this thread prints the state machine's command and
+  /// `run` to standard error, and completes the trace. The signal then goes to its previous handler. Call it
+  /// at most once.
+  void report_crashes(std::string run);
+
+  virtual_cluster& cluster;
+  const std::thread::id thread = std::this_thread::get_id();
+  std::string crash_text; ///< formatted in advance, because the heap may be corrupt; empty: no report
+};
+
+} // namespace troupe::testkit
