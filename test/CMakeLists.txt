@@ -90,8 +90,8 @@ if(TROUPE_SANITIZE MATCHES "thread" AND CAF_VERSION VERSION_LESS 1)
   set_tests_properties("example own_actor_system" PROPERTIES ENVIRONMENT TSAN_OPTIONS=report_bugs=0)
 endif()
 
-# One test per drill file.
-file(GLOB drills CONFIGURE_DEPENDS drills/*.txt)
+# One test per drill file, and per lesson of the playground.
+file(GLOB drills CONFIGURE_DEPENDS drills/*.txt ${PROJECT_SOURCE_DIR}/app/sim/play/lessons/*.txt)
 foreach(drill ${drills})
   get_filename_component(name ${drill} NAME_WE)
   add_test(NAME "drill: ${name}" COMMAND troupe-sim drill ${drill})

@@ -170,6 +170,21 @@ void append_batch(batch& to, batch later) {
   to.may_use_catch_up_room |= later.may_use_catch_up_room;
 }
 
+/// Overwrites the hard states and commit indexes that a later batch has overtaken, because neither may
+/// decrease.
+void update_older_records(std::string& records, const batch& later) {
+  for (std::size_t offset = 0; offset < records.size();) {
+    const auto found = read_record(records, offset);
+    std::string update; // has the size of the old record
+    if (std::holds_alternative<raft::hard_state>(found.record.value()))
+      write_record(later.hard_state, update);
+    else if (const auto* const commit = std::get_if<commit_record>(&*found.record))
+      write_record(commit_record{std::max(commit->index, later.commit)}, update);
+    records.replace(offset, update.size(), update);
+    offset += found.bytes;
+  }
+}
+
 /// Reduces a batch to its entries after `base`, once its hard state and its snapshots are stored.
 /// @param stored_end  the last index on the disk
 void keep_entries_after(batch& pending, log_index base, log_index stored_end) {
@@ -183,6 +198,7 @@ void keep_entries_after(batch& pending, log_index base, log_index stored_end) {
       wanted = wanted - 1;
     }
   const auto records = std::exchange(pending.records, {});
+  pending.records.reserve(kept.empty() ? 0 : records.size() - kept.back().offset + 2 * batch_record_bytes);
   pending.entries.clear();
   pending.last_entry = kept.empty() ? log_index{} : pending.end.index;
   if (pending.unchanged_up_to < stored_end)
@@ -291,9 +307,12 @@ actors::sync_result disk_log::try_write_batch(batch& pending) {
 
 /// Removes from the batch what it has stored, so that a retry continues with the rest.
 void disk_log::resume_batch(batch& pending) {
-  if (pending.is_retry && (pending.hard_state != stored_hard_state_ || !pending.snapshots.empty()))
+  if (!pending.is_retry || (pending.hard_state == stored_hard_state_ && pending.snapshots.empty())) {
+    store_records(pending);
+  } else if (torn_bytes_ > 0 || !try_if_room([&] { store_records(pending); })) {
     store_ahead_of_entries(pending);
-  store_records(pending);
+    store_records(pending);
+  }
   pending.received_parts = std::exchange(pending, batch_after(pending)).received_parts;
   store_received_parts(pending);
 }
@@ -307,13 +326,20 @@ void disk_log::resume_batch(batch& pending) {
 void disk_log::store_ahead_of_entries(batch& pending) {
   auto ahead = batch_after(pending);
   ahead.end = stored_end_;
-  ahead.commit = stored_commit_;
+  ahead.commit =
+      std::max(stored_commit_, std::min({pending.commit, pending.unchanged_up_to, stored_end_.index}));
   write_record(pending.hard_state, ahead.records);
+  write_record(commit_record{ahead.commit}, ahead.records);
   if (!pending.snapshots.empty()) {
     const position last = last_included(*pending.snapshots.back());
     const bool is_last_stored = last.index <= pending.unchanged_up_to;
-    if (!is_last_stored && pending.keep_after < last.index)
-      return; // Raft expects to read those entries back
+    if (!is_last_stored && pending.keep_after < last.index) { // Raft expects to read those entries back
+      if (pending.hard_state != stored_hard_state_) {
+        store_records(ahead);
+        update_older_records(pending.records, ahead);
+      }
+      return;
+    }
     write_record(snapshot_record{last, is_last_stored}, ahead.records);
     ahead.end = is_last_stored ? stored_end_ : last;
     ahead.snapshots = pending.snapshots;
@@ -339,7 +365,8 @@ void disk_log::store_records(const batch& pending) {
   stored_hard_state_ = pending.hard_state;
   stored_commit_ = pending.commit;
   stored_end_ = pending.end;
-  progress_.published_snapshots = 0;
+  if (!pending.snapshots.empty())
+    progress_.published_snapshots = 0;
   // Until the record is durable, recovery needs the old files.
   for (const auto& snapshot : pending.snapshots) {
     remove_snapshot(std::exchange(stored_base_, last_included(*snapshot)));
@@ -383,6 +410,8 @@ void disk_log::clear_torn_tail() {
   if (torn_bytes_ == 0)
     return;
   const auto& name = segments_.back().name;
+  torn_bytes_ =
+      files_.open(name)->read(offset_, torn_bytes_).find_last_not_of('\0') + 1; // zeros can need room too
   files_.write(name, offset_, std::string(torn_bytes_, '\0'));
   files_.sync(name);
   torn_bytes_ = 0;

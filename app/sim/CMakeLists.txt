@@ -12,6 +12,24 @@ troupe_embed_text(${PROJECT_SOURCE_DIR}/app/sim/runs/executed_lines.py line_trac
   HEADER app/sim/runs/executed_lines.hpp NAMESPACE troupe::sim FUNCTION line_tracer)
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/sim/diagnosis/page.css diagnosis_style.cpp
   HEADER app/sim/diagnosis/report.hpp NAMESPACE troupe::sim FUNCTION diagnosis_style)
+
+# The playground's page, its lessons and its HTTP server.
+file(GLOB lesson_files CONFIGURE_DEPENDS play/lessons/*.txt)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${lesson_files})
+set(lessons "")
+foreach(file IN LISTS lesson_files)
+  file(READ ${file} text)
+  string(APPEND lessons "${text}---\n")
+endforeach()
+file(CONFIGURE OUTPUT lessons.txt CONTENT "@lessons@" @ONLY)
+troupe_embed_text(${CMAKE_CURRENT_BINARY_DIR}/lessons.txt lessons.cpp
+  HEADER app/sim/play/embedded.hpp NAMESPACE troupe::sim FUNCTION lesson_texts)
+troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/play.html playground_page.cpp
+  HEADER app/sim/play/embedded.hpp NAMESPACE troupe::sim FUNCTION playground_page)
+troupe_library(troupe_play_server UNOPTIMIZED
+  SOURCES play/local_server.cpp ${CMAKE_CURRENT_BINARY_DIR}/lessons.cpp ${CMAKE_CURRENT_BINARY_DIR}/playground_page.cpp
+  PRIVATE fmt::fmt)
+
 troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES
     commands/chaos.cpp
@@ -25,6 +43,8 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     diagnosis/report.cpp
     diagnosis/text.cpp
     options.cpp
+    play/playground.cpp
+    play/prompt.cpp
     program.cpp
     reports/chaos_report.cpp
     reports/distribution.cpp
@@ -47,7 +67,7 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     ${CMAKE_CURRENT_BINARY_DIR}/diagnosis_style.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/line_tracer.cpp
   PUBLIC troupe_testkit troupe_diagnosis troupe_command_line
-  PRIVATE troupe_processes troupe_rapidjson troupe_drills troupe_web Threads::Threads)
+  PRIVATE troupe_processes troupe_rapidjson troupe_drills troupe_play_server troupe_web Threads::Threads)
 # This library is compiled last. As one unit, it would leave a second core idle for half a minute.
 set_target_properties(troupe_sim_program PROPERTIES UNITY_BUILD_BATCH_SIZE 12)
 troupe_program(sim)

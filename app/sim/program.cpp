@@ -5,6 +5,7 @@
 #include "app/sim/commands/drill_command.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
+#include "app/sim/play/playground.hpp"
 
 namespace troupe::sim {
 
@@ -18,6 +19,7 @@ int run_simulator(int argc, char** argv) {
     add_diagnose_command(app, status);
     add_chaos_command(app, status, nullptr);
     add_drill_command(app, status);
+    add_play_command(app);
     const auto options = parse_options(app, argc, argv);
     return options ? simulate(*options) : status;
   });

@@ -1,5 +1,5 @@
 // Bundles each page into a single HTML file, or bundles and runs the tests.
-//   node build.mjs pages FOLDER     writes viewer.html, with a placeholder for the trace, and live.html
+//   node build.mjs pages FOLDER     writes viewer.html, with a placeholder for the trace, play.html and live.html
 //   node build.mjs test [PATTERN]   runs test/*.test.ts
 //   node build.mjs run FILE ...     runs test/FILE
 
@@ -70,6 +70,7 @@ const [command, ...rest] = process.argv.slice(2);
 if (command === "pages") {
   await page("src", join(rest[0], "viewer.html"));
   await page("src/live", join(rest[0], "live.html"));
+  await page("src/play", join(rest[0], "play.html"));
 } else if (command === "test") await test(rest[0]);
 else if (command === "run") node(await compile(rest[0]), ...rest.slice(1));
 else throw new Error("expected a command: pages, test or run");

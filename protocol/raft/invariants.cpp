@@ -85,10 +85,11 @@ std::optional<std::string> invariant_checker::observe(const core& node, const ef
   if (!violation)
     violation = check_leader(node, before);
   for (const auto* messages : {&output.send_now, &output.send_after_persist}) {
-    if (!violation)
-      violation = check_sequences(node, *messages);
-    if (!violation)
-      violation = check_no_redundant_sends(node, *messages);
+    // These two also record what was sent, which later steps need even if this one has a violation.
+    if (auto found = check_sequences(node, *messages); found && !violation)
+      violation = std::move(found);
+    if (auto found = check_no_redundant_sends(node, *messages); found && !violation)
+      violation = std::move(found);
   }
   if (!violation)
     violation = check_leader_contact(node, output, before);

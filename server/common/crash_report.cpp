@@ -124,20 +124,21 @@ std::string_view memory_remedy() {
                                   : ". Restart this node with more memory: its data is intact";
 }
 
-/// Logs the entry that any thread is applying, once. Returns false if there is none.
-bool report_entry(std::string_view cause) {
+/// Describes the entry that any thread is applying, once. Returns false if there is none.
+bool describe_entry(crash_line& line, std::string_view cause) {
   const auto index = applying_index.exchange(0);
   if (index == 0)
     return false;
   const auto term = applying_term.load();
   const auto offset = applying_offset.load();
-  crash_line line;
   line.append_timestamp();
   line.append(" error: crashed while applying entry ");
   line.append_position(index, offset);
   line.append(" of term {} ({})", term, cause);
   if (!crashed_data_dir.empty() && !is_replaying.load()) {
     line.append(". Restart this node: it then applies the entry with nothing else in progress");
+    if (cause == out_of_memory)
+      line.append(". If that recurs, give it more memory");
   } else if (cause == out_of_memory) {
     line.append("{}", memory_remedy());
   } else if (!crashed_data_dir.empty()) {
@@ -147,7 +148,6 @@ bool report_entry(std::string_view cause) {
     line.append_position(index, offset);
     line.append(" --term {}", term);
   }
-  line.write();
   return true;
 }
 
@@ -158,13 +158,13 @@ void exit_for_lack_of_memory() {
   static constinit std::atomic<bool> is_exiting = false;
   while (is_exiting.exchange(true)) // another thread is about to write the report
     ::pause();
-  flush_log();
-  if (!report_entry(out_of_memory)) {
-    crash_line line;
+  crash_line line;
+  if (!describe_entry(line, out_of_memory)) {
     line.append_timestamp();
     line.append(" error: {}{}", out_of_memory, memory_remedy());
-    line.write();
   }
+  flush_log();
+  line.write();
   ::_exit(2);
 }
 
@@ -193,8 +193,8 @@ void set_applying_entry(const raft::entry* entry, std::size_t offset, bool is_re
 bool is_applying_entry() { return is_applying_here.load(std::memory_order_relaxed); }
 
 void report_crash(std::string_view cause) {
-  if (is_applying_entry())
-    report_entry(cause);
+  if (crash_line line; is_applying_entry() && describe_entry(line, cause))
+    line.write();
 }
 
 void set_exit_deadline(int status) {

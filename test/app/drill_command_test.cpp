@@ -1,9 +1,11 @@
 // End-to-end tests of `troupe-sim drill`.
 
+#include "app/sim/system/file_descriptor.hpp"
 #include "test/app/sim_support.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
+#include <sys/stat.h>
 
 namespace troupe::test::drill_command_test {
 
@@ -77,7 +79,7 @@ TEST_CASE("troupe-sim drill: labels the output of multiple files and reads stand
   CHECK(result.out.find("\n" + second + ":\n3: elect 1\n") != result.out.npos);
   const auto from_stdin = troupe::test::run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "good.txt"});
   CHECK(from_stdin.status == 0);
-  CHECK(from_stdin.out == "ok      -: All is well\n");
+  CHECK(from_stdin.out.ends_with("1 is leader in term 1\nok      -: All is well\n"));
 }
 
 TEST_CASE("troupe-sim drill: rejects bad input before running any drill") {
@@ -97,6 +99,45 @@ TEST_CASE("troupe-sim drill: rejects bad input before running any drill") {
   expect_rejected(dir, {"--loud", valid}, "--loud");
   const auto large = dir.write("large.txt", std::string((1 << 20) + 1, '\n'));
   expect_rejected(dir, {large}, "file exceeds 1048576 bytes");
+}
+
+TEST_CASE("troupe-sim drill: runs each line of a pipe as it arrives, and stops at a failure") {
+  const temp_directory dir;
+  REQUIRE(::mkfifo((dir / "in").c_str(), 0600) == 0);
+  std::fstream input(dir / "in");
+  process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = "in"});
+  input << "start 3 replicas\nput x=1\n" << std::flush;
+  drill.await_output("answers put x=1: ok");
+  input << "crash leader\nget x\n" << std::flush;
+  drill.await_output("answers get x: ok 1");
+  CHECK(contains(drill.out(), " is down\n"));
+  CHECK(contains(drill.out(), " is leader in term 2\n"));
+  input << "crash leader\nput x=2\ncrash leader\n" << std::flush;
+  CHECK(drill.wait() == 1);
+  CHECK(contains(drill.out(), "put x=2: no reply within 10 s"));
+  CHECK(contains(drill.out(), "-:7: crash leader\n  expected: a leader"));
+  CHECK(run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "/dev/zero"}).status == 2);
+}
+
+TEST_CASE("troupe-sim drill: at a prompt, a mistake changes nothing, and the saved drill passes") {
+  const temp_directory dir;
+  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  REQUIRE(::unlockpt(terminal.get()) == 0);
+  process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = ::ptsname(terminal.get())});
+  drill.await_output("drill> ");
+  const std::string lines =
+      "undo\nstate\nhelp\nstart 3 replicas\nlog leader: 1\ncommit 1: 5\nset replication all\nput "
+      "x=1\nelekt\ncrash 3\ncrash 2 3\nput x=2\nundo\nget x\nsave no/file\nsave saved.txt\nstate\nquit\n";
+  REQUIRE(::write(terminal.get(), lines.data(), lines.size()) == std::ssize(lines));
+  CHECK(drill.wait() == 0);
+  for (const auto* part :
+       {"nothing to undo", "save FILE", "no leader yet", "cannot be committed", "unknown statement",
+        "it is down", "get x: ok 1", "no/file: No such file", "  3: down"})
+    CHECK_MESSAGE(contains(drill.out(), part), drill.out());
+  const auto saved = file_contents(dir / "saved.txt");
+  CHECK(contains(saved, "\nstart 3 replicas\nset replication all\nput x=1\ncrash 3\nget x\n\n"));
+  CHECK(saved.ends_with("expect reply you: ok \"1\"\n"));
+  CHECK(run_drill_command(dir, {"saved.txt"}).status == 0);
 }
 
 } // namespace troupe::test::drill_command_test

@@ -53,6 +53,8 @@ troupe_library(troupe_drills PRECOMPILE caf
     drills/parse_setup.cpp
     drills/parser.cpp
     drills/runner.cpp
+    drills/session.cpp
+    drills/state_report.cpp
     drills/message_filter.cpp
     drills/initial_state.cpp
     drills/token_stream.cpp

@@ -1,6 +1,7 @@
 #include "app/sim/commands/drill_command.hpp"
 
 #include "app/sim/options.hpp"
+#include "app/sim/play/prompt.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/version.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
@@ -40,7 +41,9 @@ void write_drill_trace(const testkit::drills::parsed_drill& parsed, const drill_
       arguments.trace.empty() ? testkit::create_trace_in_directory(parsed.setup.seed, name) : arguments.trace;
   if (path.empty() && arguments.html.empty())
     return;
-  const auto text = trace_drill(parsed, "troupe-sim drill " + testkit::shell_word(parsed.file_name));
+  const auto text =
+      trace_drill(parsed, "troupe-sim drill " + testkit::shell_word(parsed.file_name),
+                  [&](trace::recorder& recorder) { testkit::drills::run_drill(parsed, nullptr, &recorder); });
   if (!path.empty())
     write_file(path, text);
   if (!arguments.html.empty())
@@ -57,7 +60,9 @@ bool run_one(const testkit::drills::parsed_drill& parsed, const drill_arguments&
   const auto name = std::filesystem::path(parsed.file_name).stem().string();
   const auto failure =
       testkit::drills::run_drill(parsed, arguments.verbose ? print_line : testkit::drills::event_logger());
-  print_line(fmt::format("{:<6}  {}: {}", failure ? "FAILED" : "ok", name, parsed.title));
+  const std::string verdict = failure ? "FAILED" : "ok";
+  print_line(name == "-" && parsed.title.empty() ? verdict
+                                                 : fmt::format("{:<6}  {}: {}", verdict, name, parsed.title));
   if (failure)
     std::fputs(testkit::drills::describe(*failure, parsed.file_name).c_str(), stdout);
   write_drill_trace(parsed, arguments);
@@ -65,8 +70,14 @@ bool run_one(const testkit::drills::parsed_drill& parsed, const drill_arguments&
   return !failure;
 }
 
-int run_drill_files(const drill_arguments& arguments) {
+int run_drill_files(drill_arguments arguments) {
   check_drill_outputs(arguments);
+  if (arguments.files == std::vector<std::string>{"-"}) {
+    const auto parsed = run_standard_input(std::exchange(arguments.verbose, false));
+    return !parsed || run_one(*parsed, arguments)
+               ? 0
+               : 1; // only the whole drill tells which violations it expects
+  }
   // Parse all files first, so that a syntax error is reported before anything runs.
   std::vector<testkit::drills::parsed_drill> parsed_files;
   for (const auto& file : arguments.files)
@@ -85,7 +96,7 @@ CLI::App* add_drill_subcommand(CLI::App& app, const std::string& name, int& stat
                   "expectations were met, 1 if one was not, 2 for bad input.");
   command
       ->add_option("file", arguments->files,
-                   "Drill files (see docs/internals/drills.md); - reads standard input")
+                   "Drill files (see docs/drills.md); - runs each line of standard input as it arrives")
       ->required();
   command->add_flag("--verbose", arguments->verbose, "Print every statement, message and role change");
   command->add_option("--trace", arguments->trace, "Write a message trace, for troupe-trace")
@@ -97,10 +108,11 @@ CLI::App* add_drill_subcommand(CLI::App& app, const std::string& name, int& stat
 
 } // namespace
 
-std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::string& command) {
+std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::string& command,
+                        const std::function<void(trace::recorder&)>& run) {
   memory_sink buffer;
   trace::recorder recorder(buffer);
-  testkit::drills::run_drill(parsed, nullptr, &recorder);
+  run(recorder);
   const trace::header header{.program = std::string(app::version),
                              .mode = "virtual",
                              .scenario = std::filesystem::path(parsed.file_name).stem(),

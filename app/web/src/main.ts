@@ -5,7 +5,7 @@ import type { AxisKind } from "./model/axis";
 import { firstViolation } from "./model/failure";
 import { focusOn, type Focus } from "./model/focus";
 import { Trace } from "./model/trace";
-import { bestViews, readableRange, type NamedView } from "./model/views";
+import { bestViews, latestView, readableRange, type NamedView } from "./model/views";
 import { abbreviate, formatTime, formatRoughDuration } from "./format";
 import { Details, titleOf } from "./ui/details";
 import { find } from "./ui/dom";
@@ -138,7 +138,8 @@ async function main(): Promise<void> {
     if (selected >= 0 && Math.abs(trace.begin[selected] - cursor) < 1) store.set({ cursor: trace.begin[selected] });
     timeline.show(store.current.from, store.current.to);
   };
-  if (location.hash.length > 1) loadFragment();
+  if (location.hash === "#latest") showView(latestView(trace));
+  else if (location.hash.length > 1) loadFragment();
   else showView(views[0]);
   addEventListener("hashchange", loadFragment);
 

@@ -3,6 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { openBrowser, openPage, press } from "./browser";
+import { screen, startLesson, startPlayground, type } from "./playground";
 import { pageOfFailure, runScenario, withWrongEntry } from "./reports";
 import { sendCommand, Cluster } from "./servers";
 
@@ -10,6 +11,13 @@ const folder = process.argv[2];
 mkdirSync(folder, { recursive: true });
 const browser = await openBrowser();
 const size = { width: 1366, height: 720 };
+
+const playground = await startPlayground();
+const lesson = await openPage(browser, playground.url, screen);
+await startLesson(lesson.page, 4, 2);
+await type(lesson.page, "client C puts y=4 at 3");
+await lesson.page.screenshot({ path: join(folder, "playground.png") });
+await playground.stop();
 
 // Find a vote in the election after the first leader crash. Its time depends on the seed and on protocol details.
 const killed = runScenario("crash-4", 7);

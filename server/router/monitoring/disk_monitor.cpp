@@ -175,7 +175,9 @@ disk_level disk_monitor::cluster_level() const {
 
 bool disk_monitor::is_freeing_space() const {
   const auto found = measurements_.find(context_.self());
-  return found != measurements_.end() && found->second.capacity > 0 && is_short(found->second.available) &&
+  // A log that is stalled frees nothing, and may be waiting for a snapshot that keeps no entries.
+  return found != measurements_.end() && found->second.capacity > 0 && found->second.available > 0 &&
+         is_short(found->second.available) &&
          measured_snapshot_ < context_.state.snapshots().last_snapshot().index;
 }
 

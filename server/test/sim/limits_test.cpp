@@ -184,7 +184,7 @@ TEST_CASE("limits: a node catches up although the entries of a burst will never 
         cluster.run_for(10s);
         REQUIRE(cluster.info(small, "disk_available") == "0");
         if (misses_deletion)
-          cluster.isolate(small);
+          cluster.isolate({small});
         REQUIRE(cluster.call(other, "DEL burst") == ":1\r\n");
         for (int n = 0; misses_deletion && n < 500; ++n)
           REQUIRE(cluster.call(other, "DEL " + cluster.rng.hex_string(600)) == ":0\r\n");

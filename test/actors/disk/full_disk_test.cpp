@@ -210,8 +210,20 @@ TEST_CASE_FIXTURE(space_fixture, "full disk: a snapshot does not wait for the en
   }
   SUBCASE("unless Raft keeps them for a follower") {
     compaction.keep_after = log_index{1};
+    compaction.hard_state = raft::hard_state{{2}, {1}};
     log->apply(compaction);
-    CHECK(retry(*log, pending).is_full);
+    const auto result = retry(*log, pending);
+    CHECK(result.is_full);
+    CHECK(result.has_stored_parts); // the new term must not hold up a transfer
+    leave_free(10 * segment_bytes);
+    REQUIRE_FALSE(retry(*log, pending).is_full);
+    CHECK(after_power_loss().hard_state == compaction.hard_state);
+  }
+  SUBCASE("unless they fit by now, so that a recovery can go back to them") {
+    leave_free(10 * segment_bytes);
+    log->apply(compaction);
+    REQUIRE_FALSE(retry(*log, pending).is_full);
+    CHECK(files.used_bytes() > 5 * segment_bytes);
   }
 }
 
@@ -227,6 +239,8 @@ TEST_CASE("full disk: random writes that join a stalled batch are recovered") {
     std::optional<disk::batch> stalled;
     for (auto steps = 5 + rng.below(30); steps > 0; --steps) {
       unsynced.push_back(generator.next(logical.load()));
+      if (rng.below(4) == 0)
+        unsynced.back().keep_after = logical.load().snapshot_index();
       logical.apply(unsynced.back());
       env.log->apply(unsynced.back());
       const auto room = rng.below(6) == 0 ? 100 * segment_bytes : rng.below(segment_bytes);

@@ -61,7 +61,12 @@ void runner::on_reply(replica_id from, replica_id, const json::envelope& reply) 
     break;
   }
   log_event(fmt::format("{} -> client  {} {}", format_id(from), reply.mid.value_or(""), text));
-  replies_[reply.mid.value_or("")].push_back(std::move(text));
+  auto& replies = replies_[reply.mid.value_or("")];
+  const bool is_repeat = reply.kind == json::message_kind::ok && std::ranges::count(replies, text) > 0;
+  if (const auto* request = cluster_.find_request(reply.mid.value_or("")))
+    narrate(fmt::format("{} {} {}: {}{}", number_of(from), is_repeat ? "repeats the answer to" : "answers",
+                        describe_request(*request), text, text.ends_with(' ') ? "(no value)" : ""));
+  replies.push_back(std::move(text));
 }
 
 std::optional<peer_message> runner::try_decode(replica_id to, std::string_view bytes) {
@@ -89,7 +94,7 @@ std::vector<std::uint64_t> runner::find(const message_filter& filter, bool reach
     if (is_new)
       cached->second = decode(message.to, message.bytes);
     if (filter.matches(message.from, message.to, cached->second) &&
-        (!reachable_only || is_reachable(message)))
+        (filter.number == 0 || filter.number == message.number) && (!reachable_only || is_reachable(message)))
       found.push_back(message.number);
   }
   if (filter.pick == pick_mode::oldest && !found.empty())
@@ -101,6 +106,9 @@ std::vector<std::uint64_t> runner::find(const message_filter& filter, bool reach
 
 std::vector<std::uint64_t> runner::find_required(const message_filter& filter, bool reachable_only) {
   auto found = find(filter, reachable_only);
+  if (found.empty() && filter.number != 0)
+    fail(fmt::format("message {} in flight", filter.number),
+         find(filter, false).empty() ? "there is no such message" : "its link is cut");
   // Naming a type asserts that such a message exists. Otherwise the drill would silently test something
   // else.
   if (found.empty() && !filter.types.empty())
@@ -123,8 +131,9 @@ std::string runner::describe_in_flight() {
   std::string text;
   for (const auto& held : cluster_.network().held_view()) {
     const auto message = try_decode(held.to, held.bytes);
-    text += fmt::format("{}{} -> {} {}", text.empty() ? "" : "; ", format_id(held.from), format_id(held.to),
-                        message ? message_types()[message->index()] : "(malformed)");
+    text += fmt::format("{}{} -> {} {} (message {})", text.empty() ? "" : "; ", format_id(held.from),
+                        format_id(held.to), message ? message_types()[message->index()] : "(malformed)",
+                        held.number);
   }
   return text.empty() ? "no messages in flight" : text;
 }

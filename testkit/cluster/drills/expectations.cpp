@@ -215,7 +215,7 @@ std::optional<failure> runner::verify_final_state() {
 
 std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger,
                                  trace::recorder* recorder) {
-  return runner(parsed, logger, recorder).run_drill();
+  return runner(parsed, {.logger = logger, .recorder = recorder}).run_drill();
 }
 
 } // namespace troupe::testkit::drills

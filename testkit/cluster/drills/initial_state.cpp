@@ -78,6 +78,11 @@ replica_id client_names::id_of(const std::string& name) {
   return ids_.try_emplace(name, replica_id{next}).first->second;
 }
 
+std::string client_names::name_of(replica_id id) const {
+  const auto found = std::ranges::find_if(ids_, [id](const auto& named) { return named.second == id; });
+  return found == ids_.end() ? "" : found->first;
+}
+
 cluster_setup make_cluster_setup(const setup& config, client_names& clients, trace::recorder* recorder) {
   const log_builder builder(config, clients);
   cluster_setup options;

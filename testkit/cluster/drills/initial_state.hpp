@@ -17,6 +17,8 @@ class client_names {
  public:
   /// Assigns an id on first use.
   replica_id id_of(const std::string& name);
+  /// Returns "" for the client of `propose`.
+  std::string name_of(replica_id id) const;
 
  private:
   std::map<std::string, replica_id> ids_;

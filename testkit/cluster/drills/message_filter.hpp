@@ -32,6 +32,7 @@ struct message_filter {
     std::uint64_t value = 0;
   };
 
+  std::uint64_t number = 0; ///< of one message in flight; 0: any. `matches` ignores it
   pick_mode pick = pick_mode::all;
   std::vector<std::size_t> types; ///< indexes into message_types(); empty: any
   std::vector<replica_id> from;   ///< empty: any

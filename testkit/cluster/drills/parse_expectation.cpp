@@ -95,6 +95,8 @@ action read_expected_value(reader& in) {
 
 action read_expected_messages(std::uint64_t count, reader& in) {
   expect_messages result{count, in.read_filter(), in.accept("sent")};
+  if (result.sent && result.messages.number != 0)
+    in.throw_error("only a message in flight has a number");
   if (!result.sent) {
     in.require("in");
     in.require("flight");

@@ -19,6 +19,8 @@ constexpr std::uint64_t max_bytes = 1 << 30;
 template <class ParseValue>
 void update_logs(reader& in, setup& config, ParseValue parse_value) {
   const auto ids = in.replicas();
+  if (in.has_read_leader())
+    in.throw_error("the setup has no leader yet");
   in.require(":");
   const auto setter = parse_value();
   for (auto id : ids) {
@@ -98,7 +100,8 @@ void read_option(reader& in, setup& config) {
                                     "startup_delay",
                                     "leader_contact_timeout",
                                     "snapshot_after",
-                                    "one_entry_per_append"};
+                                    "one_entry_per_append",
+                                    "replication"};
   const std::string_view name = names[in.one_of(names, "option")];
   if (name == "election_timeout") {
     config.raft.election_timeout_min = in.time("the minimum election timeout");
@@ -122,6 +125,10 @@ void read_option(reader& in, setup& config) {
     config.router.snapshot_after_bytes = in.number("a size in bytes", 0, max_bytes);
   } else if (name == "one_entry_per_append") {
     config.one_entry_per_append = read_yes_or_no(in);
+  } else if (name == "replication") {
+    config.raft.replication = in.one_of(std::array{"quorum", "all"}, "policy") == 0
+                                  ? raft::replication_mode::minimal_quorum
+                                  : raft::replication_mode::all_followers;
   }
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// A parsed drill: the initial cluster state and a list of statements. docs/internals/drills.md
+// A parsed drill: the initial cluster state and a list of statements. docs/drills.md
 // describes the language.
 
 #include "actors/router.hpp"
@@ -49,7 +49,9 @@ struct cut {
   std::vector<replica_id> to;
   bool both_ways = true;
 };
-struct heal {};
+struct heal {
+  std::optional<cut> links{}; ///< default: all
+};
 struct transfer {
   replica_id from;
   replica_id to;
@@ -76,6 +78,11 @@ struct wait {
 /// Advances time and delivers messages automatically.
 struct run {
   duration time;
+};
+/// Runs the next events. Each is the delivery of the oldest message or, if none can be delivered, the next
+/// timer.
+struct next_events {
+  std::uint64_t count = 1;
 };
 /// Steps only these replicas' clocks forward.
 struct advance {
@@ -115,6 +122,12 @@ struct send_request {
   std::string client;
   troupe::command command;
   replica_id at;
+};
+/// `put` and `get`: the client finds the leader, and the cluster runs until the reply or a timeout.
+struct await_request {
+  static constexpr auto client = "you";
+  troupe::command command;
+  std::optional<replica_id> at; ///< gets the first attempt
 };
 /// Resends the client's last request with the same MID.
 struct retry_request {
@@ -180,17 +193,22 @@ struct expect_violation {
   std::string text;
 };
 
-using action = std::variant<fire_timeout, campaign, elect, change_process, cut, heal, transfer,
-                            change_members, slow_storage, fail_storage, wait, run, advance, deliver, drop,
-                            duplicate, keep, replay, reset_counters, send_request, retry_request, propose,
-                            expect_leader, expect_any_leader, expect_property, expect_value, expect_reply,
-                            expect_reply_count, expect_rejection, expect_messages, expect_violation>;
+using action =
+    std::variant<fire_timeout, campaign, elect, change_process, cut, heal, transfer, change_members,
+                 slow_storage, fail_storage, wait, run, advance, deliver, drop, duplicate, keep, replay,
+                 reset_counters, send_request, retry_request, propose, await_request, next_events,
+                 expect_leader, expect_any_leader, expect_property, expect_value, expect_reply,
+                 expect_reply_count, expect_rejection, expect_messages, expect_violation>;
 
 struct statement {
   std::size_t line = 0; ///< from 1
   std::string text;     ///< source text
   drills::action action;
+  bool names_leader = false; ///< `action` is then valid only as `with_leader` returns it
 };
+
+/// Returns the action of a statement in which `leader` stands for this replica. Throws parse_error.
+action with_leader(const statement& stmt, std::size_t replicas, replica_id leader);
 
 struct initial_log {
   std::vector<std::uint64_t> terms;  ///< one for each entry
@@ -239,9 +257,13 @@ struct parsed_drill {
   std::vector<statement> statements;
 };
 
+inline constexpr std::size_t max_file_bytes = 1 << 20;
+
 /// Throws parse_error for invalid input.
 parsed_drill parse(std::string_view text, const std::string& file_name);
-/// Reads and parses a file of at most 1 MiB. Throws parse_error, also for I/O errors.
+/// Reads a file of at most `max_file_bytes`. Throws parse_error.
+std::string read_file(const std::string& path);
+/// Reads and parses a file. Throws parse_error, also for I/O errors.
 parsed_drill load(const std::string& path);
 
 } // namespace troupe::testkit::drills

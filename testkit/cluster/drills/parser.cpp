@@ -15,7 +15,7 @@ namespace troupe::testkit::drills {
 namespace {
 
 constexpr std::size_t max_replicas = 21;
-constexpr std::size_t max_file_bytes = 1 << 20;
+constexpr std::uint64_t max_events = 1'000'000;
 constexpr std::uint64_t max_proposals = 10'000;
 
 struct keyword {
@@ -35,7 +35,7 @@ action read_elect(reader& in) {
   return elect{id, std::move(voters)};
 }
 
-action read_cut(reader& in) {
+cut read_links(reader& in) {
   cut result;
   result.from = in.replicas();
   result.both_ways = in.accept("from");
@@ -120,24 +120,39 @@ action read_propose(reader& in) {
   return result;
 }
 
+action read_request(command request, reader& in) {
+  return await_request{std::move(request), in.accept("at") ? std::optional(in.replica()) : std::nullopt};
+}
+
+action read_put(reader& in) {
+  const auto key = in.text("a key");
+  in.require("=");
+  return read_request({"SET", key, in.text("a value")}, in);
+}
+
 constexpr std::array keywords{
     keyword{"add", read_add},
     keyword{"advance", read_advance},
     keyword{"campaign", [](reader& in) -> action { return campaign{in.replica()}; }},
     keyword{"client", read_client},
     keyword{"crash", [](reader& in) { return read_process_change(process_change::crash, in); }},
-    keyword{"cut", read_cut},
+    keyword{"cut", [](reader& in) -> action { return read_links(in); }},
     keyword{"deliver", read_deliver},
     keyword{"demote", [](reader& in) { return read_member_change(member_role::learner, in); }},
     keyword{"drop", [](reader& in) -> action { return drop{in.read_filter()}; }},
     keyword{"duplicate", [](reader& in) -> action { return duplicate{in.read_filter()}; }},
     keyword{"elect", read_elect},
     keyword{"expect", read_expectation},
-    keyword{"heal", [](reader&) -> action { return heal{}; }},
+    keyword{"get",
+            [](reader& in) {
+              return read_request({"GET", in.text("a key")}, in);
+            }},
+    keyword{"heal", [](reader& in) -> action { return in.done() ? heal{} : heal{read_links(in)}; }},
     keyword{"keep", read_keep},
     keyword{"pause", [](reader& in) { return read_process_change(process_change::pause, in); }},
     keyword{"promote", [](reader& in) { return read_member_change(member_role::voter, in); }},
     keyword{"propose", read_propose},
+    keyword{"put", read_put},
     keyword{"remove", [](reader& in) { return read_member_change(member_role::none, in); }},
     keyword{"replay", [](reader& in) -> action { return replay{in.text("a name")}; }},
     keyword{"reset",
@@ -148,6 +163,10 @@ constexpr std::array keywords{
     keyword{"restart", [](reader& in) { return read_process_change(process_change::restart, in); }},
     keyword{"resume", [](reader& in) { return read_process_change(process_change::resume, in); }},
     keyword{"run", [](reader& in) -> action { return run{in.time("a duration")}; }},
+    keyword{"step",
+            [](reader& in) -> action {
+              return next_events{in.done() ? 1 : in.number("a count", 1, max_events)};
+            }},
     keyword{"storage", read_storage},
     keyword{"timeout", [](reader& in) -> action { return fire_timeout{in.replicas()}; }},
     keyword{"transfer", read_transfer},
@@ -162,122 +181,109 @@ std::string trimmed(std::string_view line) {
   return std::string(line.substr(first, line.find_last_not_of(" \t\r") - first + 1));
 }
 
-/// Builds a drill line by line.
-class parser {
- public:
-  explicit parser(const std::string& file_name) { drill_.file_name = file_name; }
+action read_action(const std::string& name, reader& in) {
+  const auto found = std::ranges::find(keywords, name, &keyword::name);
+  if (found != keywords.end())
+    return found->read(in);
+  std::string known;
+  for (const auto& candidate : keywords)
+    known += fmt::format("{}, ", candidate.name);
+  in.throw_error(fmt::format("unknown statement {}; expected one of: {}or a setup keyword: {}", quote(name),
+                             known, setup_keywords()));
+}
 
-  void parse_line(std::string_view line) {
-    ++line_;
-    parse_title(line);
-    check_text(line);
-    reader in(line, location(), drill_.setup.replicas);
-    if (in.done())
-      return;
-    const auto keyword = in.word("a statement");
-    if (keyword == "start")
-      start(in);
-    else if (drill_.setup.replicas == 0)
-      in.throw_error(fmt::format("{} before \"start N replicas\"", quote(keyword)));
-    else if (!parse_setup_line(keyword, in))
-      parse_statement(keyword, in, trimmed(line));
-    in.finish();
-  }
+} // namespace
 
-  parsed_drill finish() {
-    if (drill_.setup.replicas == 0)
-      throw_error(location(), "missing \"start N replicas\"");
-    check_setup(drill_.setup, drill_.file_name, start_line_);
-    check_names();
-    return std::move(drill_);
-  }
+void parser::parse_line(std::string_view line) {
+  ++line_;
+  if (bytes_ + line.size() > max_file_bytes)
+    throw_error(location(), fmt::format("the drill exceeds {} bytes", max_file_bytes));
+  bytes_ += line.size() + 1;
+  parse_title(line);
+  check_text(line);
+  reader in(line, location(), drill_.setup.replicas);
+  if (in.done())
+    return;
+  const auto keyword = in.word("a statement");
+  if (keyword == "start")
+    start(in);
+  else if (drill_.setup.replicas == 0)
+    in.throw_error(fmt::format("{} before \"start N replicas\"", quote(keyword)));
+  else if (!parse_setup_line(keyword, in))
+    check_names(drill_.statements.emplace_back(
+        statement{line_, trimmed(line), read_action(keyword, in), in.has_read_leader()}));
+  in.finish();
+}
 
- private:
-  source_position location() const { return {drill_.file_name, std::max<std::size_t>(line_, 1)}; }
+void parser::check_setup() const {
+  if (drill_.setup.replicas == 0)
+    throw_error(location(), "missing \"start N replicas\"");
+  drills::check_setup(drill_.setup, drill_.file_name, start_line_);
+}
 
-  void parse_title(std::string_view line) {
-    const auto text = trimmed(line);
-    if (drill_.title.empty() && text.starts_with('#'))
-      drill_.title = trimmed(std::string_view(text).substr(1));
-  }
+void parser::parse_title(std::string_view line) {
+  const auto text = trimmed(line);
+  if (drill_.title.empty() && text.starts_with('#'))
+    drill_.title = trimmed(std::string_view(text).substr(1));
+}
 
-  void check_text(std::string_view line) const {
-    const auto bad = std::find_if(line.begin(), line.end(), [](char ch) {
-      const auto byte = static_cast<unsigned char>(ch);
-      return (byte < 0x20 && ch != '\t' && ch != '\r') || byte == 0x7F;
-    });
-    if (bad != line.end())
-      throw_error(location(), fmt::format("invalid byte 0x{:02x} in column {}",
-                                          static_cast<unsigned char>(*bad), bad - line.begin() + 1));
-    if (!is_utf8(line))
-      throw_error(location(), "invalid UTF-8");
-  }
+void parser::check_text(std::string_view line) const {
+  const auto bad = std::find_if(line.begin(), line.end(), [](char ch) {
+    const auto byte = static_cast<unsigned char>(ch);
+    return (byte < 0x20 && ch != '\t' && ch != '\r') || byte == 0x7F;
+  });
+  if (bad != line.end())
+    throw_error(location(), fmt::format("invalid byte 0x{:02x} in column {}",
+                                        static_cast<unsigned char>(*bad), bad - line.begin() + 1));
+  if (!is_utf8(line))
+    throw_error(location(), "invalid UTF-8");
+}
 
-  void start(reader& in) {
-    if (drill_.setup.replicas != 0)
-      in.throw_error(fmt::format("line {} already started the replicas", start_line_));
-    start_line_ = line_;
-    drill_.setup.replicas = in.number("the replica count", 1, max_replicas);
-    drill_.setup.logs.resize(drill_.setup.replicas);
-    if (!in.accept("replica"))
-      in.require("replicas");
-  }
+void parser::start(reader& in) {
+  if (drill_.setup.replicas != 0)
+    in.throw_error(fmt::format("line {} already started the replicas", start_line_));
+  start_line_ = line_;
+  drill_.setup.replicas = in.number("the replica count", 1, max_replicas);
+  drill_.setup.logs.resize(drill_.setup.replicas);
+  if (!in.accept("replica"))
+    in.require("replicas");
+}
 
-  bool parse_setup_line(const std::string& keyword, reader& in) {
-    auto changed = drill_.setup;
-    if (!read_setup_line(keyword, in, changed))
-      return false;
-    if (!drill_.statements.empty())
-      in.throw_error(fmt::format("{} must precede the first statement on line {}", quote(keyword),
-                                 drill_.statements.front().line));
-    drill_.setup = std::move(changed);
-    return true;
-  }
+bool parser::parse_setup_line(const std::string& keyword, reader& in) {
+  if (!read_setup_line(keyword, in, drill_.setup))
+    return false;
+  if (!drill_.statements.empty())
+    in.throw_error(fmt::format("{} must precede the first statement on line {}", quote(keyword),
+                               drill_.statements.front().line));
+  if (in.has_read_leader())
+    in.throw_error("the setup has no leader yet");
+  if (keyword == "entry")
+    client_names_.insert(drill_.setup.entries.back().client);
+  return true;
+}
 
-  void parse_statement(const std::string& keyword, reader& in, std::string text) {
-    const auto found = std::find_if(keywords.begin(), keywords.end(),
-                                    [&](const auto& candidate) { return candidate.name == keyword; });
-    if (found == keywords.end()) {
-      std::string known;
-      for (const auto& candidate : keywords)
-        known += fmt::format("{}, ", candidate.name);
-      in.throw_error(fmt::format("unknown statement {}; expected one of: {}or a setup keyword: {}",
-                                 quote(keyword), known, setup_keywords()));
-    }
-    drill_.statements.push_back({line_, std::move(text), found->read(in)});
-  }
-
-  /// Checks that saved messages and clients are defined before they are used.
-  void check_names() const {
-    std::set<std::string> kept;
-    std::set<std::string> clients;
-    for (const auto& entry : drill_.setup.entries)
-      clients.insert(entry.client);
-    const auto check = [this](const std::set<std::string>& names, const std::string& name, std::size_t line,
-                              std::string_view what) {
-      if (!names.contains(name))
-        throw_error({drill_.file_name, line}, fmt::format("{} {} yet", what, quote(name)));
-    };
-    for (const auto& stmt : drill_.statements) {
-      if (const auto* step = std::get_if<keep>(&stmt.action))
-        kept.insert(step->name);
-      if (const auto* step = std::get_if<send_request>(&stmt.action))
-        clients.insert(step->client);
-      if (const auto* step = std::get_if<replay>(&stmt.action))
-        check(kept, step->name, stmt.line, "no messages kept as");
-      if (const auto* step = std::get_if<retry_request>(&stmt.action))
-        check(clients, step->client, stmt.line, "no request from client");
-      if (const auto* step = std::get_if<expect_reply>(&stmt.action))
-        check(clients, step->client, stmt.line, "no request from client");
-      if (const auto* step = std::get_if<expect_reply_count>(&stmt.action))
-        check(clients, step->client, stmt.line, "no request from client");
-    }
-  }
-
-  parsed_drill drill_;
-  std::size_t line_ = 0;
-  std::size_t start_line_ = 0;
-};
+/// Checks that saved messages and clients are defined before they are used.
+void parser::check_names(const statement& stmt) {
+  const auto check = [this](const std::set<std::string>& names, const std::string& name,
+                            std::string_view what) {
+    if (!names.contains(name))
+      throw_error(location(), fmt::format("{} {} yet", what, quote(name)));
+  };
+  if (const auto* step = std::get_if<keep>(&stmt.action))
+    kept_names_.insert(step->name);
+  if (const auto* step = std::get_if<send_request>(&stmt.action))
+    client_names_.insert(step->client);
+  if (std::holds_alternative<await_request>(stmt.action))
+    client_names_.insert(await_request::client);
+  if (const auto* step = std::get_if<replay>(&stmt.action))
+    check(kept_names_, step->name, "no messages kept as");
+  if (const auto* step = std::get_if<retry_request>(&stmt.action))
+    check(client_names_, step->client, "no request from client");
+  if (const auto* step = std::get_if<expect_reply>(&stmt.action))
+    check(client_names_, step->client, "no request from client");
+  if (const auto* step = std::get_if<expect_reply_count>(&stmt.action))
+    check(client_names_, step->client, "no request from client");
+}
 
 std::string read_file(const std::string& path) {
   std::error_code ignored;
@@ -293,8 +299,6 @@ std::string read_file(const std::string& path) {
     throw parse_error(fmt::format("{}: file exceeds {} bytes", path, max_file_bytes));
   return text;
 }
-
-} // namespace
 
 std::string format_ids(const std::vector<replica_id>& ids) {
   std::string text;
@@ -313,6 +317,10 @@ std::vector<replica_id> reader::all_replicas() const {
 }
 
 replica_id reader::replica() {
+  if (accept("leader")) {
+    has_read_leader_ = true;
+    return leader_;
+  }
   const auto value = number("a replica number", 0, UINT64_MAX);
   if (value < 1 || value > replicas_)
     throw_error(fmt::format("there is no replica {}: they are numbered from 1 to {}", value, replicas_));
@@ -326,12 +334,14 @@ std::vector<replica_id> reader::replicas() {
   do {
     const auto first = replica();
     const auto last = accept("..") ? replica() : first;
+    if (first != last && (first == no_replica || last == no_replica))
+      throw_error("a range cannot begin or end with the leader");
     if (last < first)
       throw_error(fmt::format("empty range {}..{}", number_of(first), number_of(last)));
-    for (auto i = first.value; i <= last.value; ++i)
-      found.insert({i});
+    for (unsigned i = first.value; i <= last.value; ++i)
+      found.insert({static_cast<std::uint16_t>(i)});
     accept("and");
-  } while (next_is_number());
+  } while (next_is_number() || next_is("leader"));
   return {found.begin(), found.end()};
 }
 
@@ -366,6 +376,11 @@ message_filter reader::read_simple_filter() {
 }
 
 message_filter reader::read_filter() {
+  if (accept("message")) {
+    message_filter one;
+    one.number = number("the number of a message", 1, UINT64_MAX);
+    return one;
+  }
   auto filter = read_simple_filter();
   while (accept("except"))
     filter.exclusions.push_back(read_simple_filter());
@@ -381,7 +396,13 @@ parsed_drill parse(std::string_view text, const std::string& file_name) {
     builder.parse_line(text.substr(0, end));
     text.remove_prefix(std::min(end + 1, text.size()));
   }
-  return builder.finish();
+  builder.check_setup();
+  return builder.drill();
+}
+
+action with_leader(const statement& stmt, std::size_t replicas, replica_id leader) {
+  reader in(stmt.text, {"line", stmt.line}, replicas, leader);
+  return read_action(in.word("a statement"), in);
 }
 
 parsed_drill load(const std::string& path) { return parse(read_file(path), path); }

@@ -3,16 +3,19 @@
 
 #include "testkit/cluster/drills/parsed_drill.hpp"
 
+#include <set>
+
 namespace troupe::testkit::drills {
 
 /// Parses the operands that several statements share.
 class reader : public token_stream {
  public:
-  reader(std::string_view line, source_position where, std::size_t replicas)
-      : token_stream(line, std::move(where)), replicas_(replicas) {}
+  reader(std::string_view line, source_position where, std::size_t replicas, replica_id leader = no_replica)
+      : token_stream(line, std::move(where)), replicas_(replicas), leader_(leader) {}
 
-  /// Parses a replica number, from 1.
+  /// Parses a replica number, from 1, or `leader`.
   replica_id replica();
+  bool has_read_leader() const { return has_read_leader_; }
   /// Parses numbers, ranges such as `2..4`, or `all`. The result is non-empty, sorted and unique.
   std::vector<replica_id> replicas();
   std::vector<replica_id> all_replicas() const;
@@ -23,6 +26,34 @@ class reader : public token_stream {
   drills::message_filter read_simple_filter();
 
   std::size_t replicas_;
+  replica_id leader_; ///< `no_replica` until the statement runs
+  bool has_read_leader_ = false;
+};
+
+/// Builds a drill line by line. The functions throw parse_error, after which the parser is unusable.
+class parser {
+ public:
+  explicit parser(const std::string& file_name) { drill_.file_name = file_name; }
+
+  void parse_line(std::string_view line);
+  /// Checks that the setup is complete and possible.
+  void check_setup() const;
+  const parsed_drill& drill() const { return drill_; }
+
+ private:
+  source_position location() const { return {drill_.file_name, std::max<std::size_t>(line_, 1)}; }
+  void parse_title(std::string_view line);
+  void check_text(std::string_view line) const;
+  void start(reader& in);
+  bool parse_setup_line(const std::string& keyword, reader& in);
+  void check_names(const statement& stmt);
+
+  parsed_drill drill_;
+  std::size_t line_ = 0;
+  std::size_t bytes_ = 0;
+  std::size_t start_line_ = 0;
+  std::set<std::string> kept_names_;
+  std::set<std::string> client_names_;
 };
 
 /// The setup keywords, comma-separated, for error messages.

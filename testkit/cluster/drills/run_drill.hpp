@@ -24,6 +24,13 @@ std::string describe(const failure& error, const std::string& file_name);
 /// Receives one line per event: statements, messages and role changes.
 using event_logger = std::function<void(const std::string&)>;
 
+struct run_options {
+  event_logger logger = nullptr;
+  event_logger narrator = nullptr; ///< gets only the replies, and the changes of role
+  trace::recorder* recorder = nullptr;
+  std::uint64_t max_steps = UINT64_MAX; ///< of all Raft cores; the statement that exceeds it fails
+};
+
 /// Runs the statements, then checks the Raft invariants and the linearizability of all replies. Returns the
 /// first failure, or nullopt.
 /// @param recorder  optional; gets a whole trace, with the statements and the failure

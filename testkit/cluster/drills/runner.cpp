@@ -9,6 +9,8 @@ namespace {
 
 /// A candidate may lose two rounds while it learns of higher terms.
 constexpr int max_campaigns = 3;
+/// How long `put` and `get` wait for a reply. That allows for several elections.
+constexpr std::chrono::seconds reply_timeout{10};
 /// The client id used by `propose`.
 constexpr replica_id anonymous_client{first_client.value + 0x1000};
 /// Drill clients neither retry nor follow redirects.
@@ -35,17 +37,17 @@ std::string renumber_ids(const std::string& text, std::size_t replicas) {
   return out;
 }
 
-runner::runner(const parsed_drill& parsed, event_logger logger, trace::recorder* recorder)
-    : drill_(parsed), logger_(std::move(logger)),
-      cluster_(make_cluster_setup(parsed.setup, clients_, recorder)) {
+runner::runner(const parsed_drill& parsed, run_options options)
+    : drill_(parsed), options_(std::move(options)),
+      cluster_(make_cluster_setup(parsed.setup, clients_, options_.recorder)) {
   for (auto self : cluster_.ids()) {
     std::vector<std::string> peers;
     for (auto id : cluster_.ids())
       if (id != self)
         peers.push_back(to_string(id));
     codecs_.emplace_back(json::directory(to_string(self), peers), json::limits{});
-    if (recorder)
-      recorder->record_event("name", to_string(self), format_id(self), cluster_.now());
+    if (options_.recorder)
+      options_.recorder->record_event("name", to_string(self), format_id(self), cluster_.now());
   }
   cluster_.network().hold(true, false);
   cluster_.on_delivery_status([this](replica_id from, replica_id to, std::string_view bytes,
@@ -55,10 +57,12 @@ runner::runner(const parsed_drill& parsed, event_logger logger, trace::recorder*
   });
   cluster_.on_rejection([this](replica_id id, const std::string& reason) {
     rejections_[id] = renumber_ids(reason, cluster_.ids().size());
+    narrate(fmt::format("{} rejects: {}", number_of(id), rejections_[id]));
   });
   for (const auto& entry : parsed.setup.entries)
     last_request_[entry.client] =
         cluster_.register_request(entry.write, clients_.id_of(entry.client), single_attempt);
+  narrate_roles();
 }
 
 runner::~runner() {
@@ -67,28 +71,78 @@ runner::~runner() {
 }
 
 void runner::log_event(const std::string& text) const {
-  if (logger_)
-    logger_(fmt::format("{:12.6f} s  {}", in_seconds(cluster_.now().since_start), text));
+  if (options_.logger)
+    options_.logger(fmt::format("{:12.6f} s  {}", in_seconds(cluster_.now().since_start), text));
+}
+
+void runner::narrate(const std::string& text) const {
+  if (options_.narrator)
+    options_.narrator(fmt::format("{:7.3f} s  {}", in_seconds(cluster_.now() - actors::virtual_epoch), text));
+}
+
+/// The first call only notes the roles.
+void runner::narrate_roles() {
+  if (!options_.narrator)
+    return;
+  for (const auto id : cluster_.ids()) {
+    const auto role = !cluster_.running(id) ? "down"
+                      : cluster_.paused(id) ? "paused"
+                                            : value_of(property::role, id);
+    if (const auto before = std::exchange(narrated_roles_[id], role); before != role && !before.empty())
+      narrate(fmt::format("{} is {}{}", number_of(id), role,
+                          cluster_.running(id) ? " in term " + value_of(property::term, id) : ""));
+  }
 }
 
 std::optional<failure> runner::run_drill() {
   for (const auto& stmt : drill_.statements) {
-    if (logger_)
-      logger_(fmt::format("{}: {}", stmt.line, stmt.text));
-    cluster_.trace_note("statement", fmt::format("{}: {}", stmt.line, stmt.text));
-    if (!stmt.text.starts_with("expect"))
-      rejections_.clear();
-    try {
-      std::visit([this](const auto& step) { execute(step); }, stmt.action);
-    } catch (mismatch& error) {
-      return make_failure(stmt, std::move(error));
-    } catch (const usage_error& error) {
-      return make_failure(stmt, {"a valid statement", error.what()});
-    }
+    if (auto error = run_statement(stmt))
+      return error;
     if (auto error = find_violation(stmt))
       return error;
   }
   return verify_final_state();
+}
+
+std::optional<failure> runner::run_statement(const statement& stmt) {
+  const auto label = fmt::format("{}: {}", stmt.line, stmt.text);
+  if (options_.logger)
+    options_.logger(label);
+  cluster_.trace_note("statement", label);
+  if (!stmt.text.starts_with("expect"))
+    rejections_.clear();
+  try {
+    std::visit([this](const auto& step) { execute(step); }, resolve_leader(stmt));
+  } catch (mismatch& error) {
+    return make_failure(stmt, std::move(error));
+  } catch (const usage_error& error) {
+    return make_failure(stmt, {"a valid statement", error.what()});
+  } catch (const parse_error& error) {
+    return make_failure(stmt, {"a valid statement", error.what()});
+  }
+  narrate_roles();
+  return std::nullopt;
+}
+
+action runner::resolve_leader(const statement& stmt) const {
+  if (!stmt.names_leader)
+    return stmt.action;
+  const auto leader = cluster_.leader();
+  if (!leader)
+    fail("a leader", "no leader; \"run 5 s\" lets a majority elect one");
+  return with_leader(stmt, cluster_.ids().size(), *leader);
+}
+
+void runner::run_until(instant deadline, const std::function<bool()>& is_done) {
+  cluster_.run_until(
+      [&] {
+        if (cluster_.steps() > options_.max_steps)
+          fail(fmt::format("at most {} steps of Raft", options_.max_steps),
+               "more; \"troupe-sim drill\" runs longer drills");
+        narrate_roles();
+        return is_done && is_done();
+      },
+      deadline);
 }
 
 void runner::require_running(replica_id id) const {
@@ -194,18 +248,23 @@ void runner::execute(const change_process& step) {
   run_until_idle();
 }
 
-void runner::execute(const cut& step) {
-  cluster_.network().change_at_once([&] {
-    for (auto from : step.from)
-      for (auto to : step.to) {
-        cluster_.network().cut_one_way(from, to);
-        if (step.both_ways)
-          cluster_.network().cut_one_way(to, from);
+void runner::change_links(const cut& links, void (network_links::*change)(replica_id, replica_id)) {
+  auto& network = cluster_.network();
+  network.change_at_once([&] {
+    for (auto from : links.from)
+      for (auto to : links.to) {
+        (network.*change)(from, to);
+        if (links.both_ways)
+          (network.*change)(to, from);
       }
   });
 }
 
-void runner::execute(const heal&) { cluster_.heal(); }
+void runner::execute(const cut& step) { change_links(step, &network_links::cut_one_way); }
+
+void runner::execute(const heal& step) {
+  step.links ? change_links(*step.links, &network_links::heal_one_way) : cluster_.heal();
+}
 
 void runner::execute(const transfer& step) {
   require_running(step.from);
@@ -233,17 +292,39 @@ void runner::execute(const fail_storage& step) {
   }
 }
 
-void runner::execute(const wait& step) { cluster_.run_for(step.time); }
+void runner::execute(const wait& step) { run_until(cluster_.now() + step.time); }
 
-void runner::execute(const run& step) {
+void runner::run_with_deliveries(const std::function<void()>& work) {
   auto& network = cluster_.network();
   network.hold(false);
   for (auto number : find({}, true))
     cluster_.deliver(take(number), cluster_.now() + link_delay);
-  cluster_.run_for(step.time);
+  work();
   network.hold(true, false);
   // Let scheduled deliveries complete. Responses to them are held.
-  cluster_.run_for(link_delay);
+  run_until(cluster_.now() + link_delay);
+}
+
+void runner::execute(const run& step) {
+  run_with_deliveries([&] { run_until(cluster_.now() + step.time); });
+}
+
+void runner::execute(const next_events& step) {
+  for (std::uint64_t i = 0; i < step.count; ++i) {
+    const auto& held = cluster_.network().held_view();
+    const auto oldest =
+        std::ranges::find_if(held, [this](const auto& message) { return is_reachable(message); });
+    if (oldest != held.end()) {
+      const auto message = take(oldest->number);
+      run_until(cluster_.now() + link_delay);
+      deliver_message(message);
+      continue;
+    }
+    for (const auto before = cluster_.steps(); cluster_.steps() == before;
+         run_until(cluster_.next_event_time()))
+      if (cluster_.next_event_time() == never)
+        fail("a message or a timer", "nothing more can happen");
+  }
 }
 
 void runner::execute(const advance& step) {
@@ -258,6 +339,31 @@ void runner::execute(const send_request& step) {
   last_request_[step.client] =
       cluster_.submit(step.command, clients_.id_of(step.client), step.at, single_attempt);
   run_until_idle();
+}
+
+/// The client sends the request once to each new leader.
+void runner::execute(const await_request& step) {
+  const auto number = last_request_[await_request::client] =
+      cluster_.register_request(step.command, clients_.id_of(await_request::client), single_attempt);
+  const auto& request = cluster_.request(number);
+  const auto deadline = cluster_.now() + reply_timeout;
+  term_number asked_term;
+  run_with_deliveries([&] {
+    if (step.at && step.at != cluster_.leader()) {
+      cluster_.resend(number, *step.at);
+      run_until(cluster_.now() + reply_timeout / 5, [&] { return !replies_[request.mid].empty(); });
+    }
+    run_until(deadline, [&] {
+      if (const auto leader = cluster_.leader();
+          !request.replied_at && leader && cluster_.core(*leader).term() > asked_term) {
+        asked_term = cluster_.core(*leader).term();
+        cluster_.resend(number, *leader);
+      }
+      return request.replied_at.has_value();
+    });
+  });
+  if (!request.replied_at)
+    narrate(fmt::format("{}: no reply within {} s", describe_request(request), reply_timeout.count()));
 }
 
 void runner::execute(const retry_request& step) {

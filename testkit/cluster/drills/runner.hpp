@@ -16,13 +16,21 @@ std::string format_id(replica_id id);
 
 class runner {
  public:
-  runner(const parsed_drill& parsed, event_logger logger, trace::recorder* recorder);
+  runner(const parsed_drill& parsed, run_options options);
   /// Ends the trace.
   ~runner();
   runner(const runner&) = delete;
   runner& operator=(const runner&) = delete;
 
   std::optional<failure> run_drill();
+  /// Runs one statement. A violated invariant does not fail it.
+  std::optional<failure> run_statement(const statement& stmt);
+
+  // session.hpp describes these
+  std::string describe_state();
+  std::vector<std::string> violations();
+  std::string final_expectations();
+  void write_state(json::json_writer& out);
 
  private:
   struct mismatch {
@@ -53,6 +61,8 @@ class runner {
   void execute(const send_request& step);
   void execute(const retry_request& step);
   void execute(const propose& step);
+  void execute(const await_request& step);
+  void execute(const next_events& step);
 
   // deliveries.cpp
   void execute(const deliver& step);
@@ -78,13 +88,22 @@ class runner {
   failure make_failure(const statement& stmt, mismatch error);
   void require_running(replica_id id) const;
   std::string value_of(property prop, replica_id id) const;
-  std::string describe_state();
   std::optional<failure> find_violation(const statement& after);
   bool expects_violation_after(const statement& stmt) const;
   std::optional<failure> find_unexpected(const std::vector<std::string>& violations, const statement& stmt);
 
   void log_event(const std::string& text) const;
-  void run_until_idle() { cluster_.run_until(cluster_.now()); }
+  void narrate(const std::string& text) const;
+  void narrate_roles();
+  action resolve_leader(const statement& stmt) const;
+  void run_until(instant deadline, const std::function<bool()>& is_done = nullptr);
+  void run_until_idle() { run_until(cluster_.now()); }
+  void run_with_deliveries(const std::function<void()>& work);
+  void change_links(const cut& links, void (network_links::*change)(replica_id, replica_id));
+  std::string describe_request(const tracked_request& request) const;
+  std::set<std::string> written_keys() const;
+  void write_replica(json::json_writer& out, replica_id id);
+  void write_requests(json::json_writer& out);
   void fire_election_timeout(replica_id id);
   void expire_stickiness(replica_id id);
   void on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status);
@@ -105,7 +124,8 @@ class runner {
   void deliver_until_quiescent(const message_filter& filter, bool backwards);
 
   const parsed_drill& drill_;
-  event_logger logger_;
+  run_options options_;
+  std::map<replica_id, std::string> narrated_roles_;
   client_names clients_;
   std::vector<json::codec> codecs_;               ///< one for each replica
   std::map<std::uint64_t, peer_message> decoded_; ///< cache of decoded in-flight messages, by number

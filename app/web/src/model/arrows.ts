@@ -200,11 +200,12 @@ export class Arrows {
     const newest = new Map<number, number>(); // per link, the latest send time delivered so far
     const byArrival = [...this.rows.keys()].filter((i) => this.arrivals[i] >= 0 || this.arrived[i] > this.sent[i] + 1).sort((a, b) => this.arrived[a] - this.arrived[b]);
     const links = this.trace.header.strings.length;
+    const usual_ns = this.medianLatency < 1 ? 1e5 : this.medianLatency; // a drill may deliver most messages in no time
     for (const i of byArrival) {
       const link = this.from[i] * links + this.to[i];
       const overtaken = (newest.get(link) ?? -Infinity) >= this.sent[i] + 1;
       newest.set(link, Math.max(newest.get(link) ?? -Infinity, this.sent[i]));
-      const isLong = this.arrived[i] - this.sent[i] > lateFactor * this.medianLatency;
+      const isLong = this.arrived[i] - this.sent[i] > lateFactor * usual_ns;
       if (this.outcomes[i] === DeliveryOutcome.arrived && (overtaken || isLong)) this.outcomes[i] = DeliveryOutcome.late;
     }
   }

@@ -38,6 +38,14 @@ export function bestViews(trace: Trace, violation: Bookmark | undefined): NamedV
   return found.map((view) => ({ ...view, range: readableRange(trace, view.time, view.range, limitOf(view)) }));
 }
 
+/** The end of the run, for the playground. It selects the last reply there, or else the last message of an actor. */
+export function latestView(trace: Trace): NamedView {
+  const rows = [...trace.begin.keys()].slice(-70);
+  const row = rows.findLast((r) => trace.type(r) === "send_reply") ?? rows.findLast((r) => trace.actor(r) >= 0) ?? -1;
+  const expanded = new Set(trace.replicas.length <= 3 || row < 0 ? trace.replicas.keys() : [trace.replica(row)]);
+  return { name: "Latest", label: "", row, expanded, time: trace.last, range: [trace.begin[rows[0]], trace.last] };
+}
+
 /** Narrows a range towards `time` until its arrows can be followed. */
 export function readableRange(trace: Trace, time: number, range: Range, limit = maxReadableArrows): Range {
   const margin = marginOf(trace);

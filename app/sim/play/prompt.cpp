@@ -1,0 +1,157 @@
+#include "app/sim/play/prompt.hpp"
+
+#include "app/sim/reports/output_files.hpp"
+#include "testkit/cluster/drills/session.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <sstream>
+
+namespace troupe::sim {
+
+namespace {
+
+namespace drills = testkit::drills;
+
+constexpr std::string_view prompt_help = R"(Statements:
+  start 3 replicas                    comes first; they are numbered from 1, and one may be called leader
+  put x=1, get x                      asks the leader, and runs until it replies
+  client A puts x=1 at 2              only sends a request
+  crash leader, restart 1             likewise pause, resume, timeout and wipe
+  cut 1 from 2 3, heal                partitions the network, and repairs it
+  run 2 s, step, step 10              lets time pass, or runs the next events
+  deliver all, drop message 7         handles messages in flight; likewise duplicate
+  expect value x at leader: 1         checks the state
+docs/drills.md has all statements. Commands:
+  state                               shows the replicas, and the messages in flight
+  list                                shows the drill so far
+  undo                                takes back the last line
+  save FILE                           writes the drill, with expectations of its final state
+  help, quit
+)";
+
+/// Returns a line with its newline, or "" at the end. An endless line is cut where the parser rejects it.
+std::string read_input_line() {
+  std::string line;
+  for (int byte = 0; byte != '\n' && line.size() <= drills::max_file_bytes && (byte = std::getchar()) != EOF;)
+    line += static_cast<char>(byte);
+  return line;
+}
+
+class drill_prompt {
+ public:
+  explicit drill_prompt(bool verbose) {
+    (verbose ? options_.logger : options_.narrator) = [this](const std::string& line) {
+      events_ += line + '\n';
+    };
+    replay();
+  }
+
+  std::optional<drills::parsed_drill> run() {
+    if (is_terminal_)
+      fmt::print("Begin with \"start 3 replicas\" and \"put x=1\", or type \"help\".\n");
+    for (bool goes_on = true; goes_on;) {
+      fmt::print("{}", is_terminal_ ? "drill> " : "");
+      std::fflush(stdout);
+      const auto line = read_input_line();
+      goes_on = !line.empty() && (is_terminal_ ? try_line(line) : run_line(line));
+    }
+    if (is_terminal_)
+      return has_started() ? std::optional(drills::parse(session_->saved_text(), "-")) : std::nullopt;
+    return has_failed_ ? session_->drill() : drills::parse(session_->text(), "-");
+  }
+
+ private:
+  bool has_started() const { return session_->drill().setup.replicas > 0; }
+
+  /// Runs the accepted lines in a new session, without output.
+  void replay() {
+    session_.emplace("-", options_);
+    for (const auto& line : lines_)
+      session_->add(line);
+    if (is_terminal_ && has_started())
+      violations_ = session_->violations();
+    events_.clear();
+  }
+
+  /// These two return false to end the input.
+  bool try_line(const std::string& line) {
+    try {
+      return run_line(line);
+    } catch (const std::runtime_error& error) {
+      const std::string_view text = error.what();
+      fmt::print("error: {}\n", text.substr(text.starts_with("-:") ? text.find(' ') + 1 : 0));
+      replay();
+      return true;
+    }
+  }
+
+  bool run_line(const std::string& line) {
+    std::istringstream words(line);
+    std::string word;
+    std::string operand;
+    std::getline(words >> word >> std::ws, operand);
+    operand.erase(operand.find_last_not_of(" \t\r") + 1);
+    if (word == "quit" || word == "exit")
+      return false;
+    if (word == "help" || word == "?")
+      fmt::print("{}", prompt_help);
+    else if (word == "state")
+      fmt::print("{}", session_->describe_state());
+    else if (word == "list")
+      fmt::print("{}", session_->text());
+    else if (word == "undo")
+      undo();
+    else if (word == "save")
+      save(operand);
+    else if (!word.empty() || !is_terminal_)
+      run_statement(line);
+    return !has_failed_;
+  }
+
+  void run_statement(const std::string& line) {
+    const auto failure = session_->add(line);
+    if (failure && is_terminal_)
+      throw std::runtime_error(fmt::format("nothing has changed\n  expected: {}\n  actual:   {}",
+                                           failure->expected, failure->actual));
+    has_failed_ = failure.has_value();
+    fmt::print("{}", std::exchange(events_, {}));
+    if (is_terminal_ && has_started())
+      for (const auto before = std::exchange(violations_, session_->violations());
+           const auto& found : violations_)
+        if (std::ranges::count(before, found) == 0)
+          fmt::print("violation: {}\n", found);
+    lines_.push_back(line);
+  }
+
+  void undo() {
+    if (lines_.empty())
+      throw std::runtime_error("there is nothing to undo");
+    fmt::print("undone: {}", lines_.back());
+    lines_.pop_back();
+    replay();
+  }
+
+  void save(const std::string& path) {
+    if (path.empty())
+      throw std::runtime_error("save needs the name of a file");
+    write_file(path, session_->saved_text());
+    fmt::print("wrote {}\n", path);
+  }
+
+  const bool is_terminal_ = ::isatty(STDIN_FILENO) == 1;
+  drills::run_options options_;
+  std::vector<std::string> lines_;
+  std::string events_;                  ///< of the current statement, which may still fail
+  std::vector<std::string> violations_; ///< that have been printed
+  bool has_failed_ = false;
+  std::optional<drills::session> session_;
+};
+
+} // namespace
+
+std::optional<drills::parsed_drill> run_standard_input(bool verbose) { return drill_prompt(verbose).run(); }
+
+} // namespace troupe::sim

@@ -1,0 +1,179 @@
+// Reports the state of a running drill: as expectations, and as JSON for the playground.
+
+#include "protocol/request_entry.hpp"
+#include "testkit/cluster/drills/runner.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit::drills {
+
+namespace {
+
+/// Of the entries of a log, the keys, the messages and the requests, a report has at most this many.
+constexpr std::size_t max_listed = 100;
+
+std::string describe_command(const command& cmd) {
+  if (cmd[0] == "SET")
+    return fmt::format("put {}={}", printable(cmd[1]), printable(cmd[2]));
+  return cmd[0] == "GET" ? "get " + printable(cmd[1]) : printable(to_string(cmd));
+}
+
+std::string describe_entry(const raft::entry& entry) {
+  if (const auto request = decode_request(entry))
+    return describe_command(request->command);
+  const auto* const members = std::get_if<raft::configuration>(&entry.payload);
+  return members ? "voters " + format_ids(members->voters) : "no-op";
+}
+
+/// The state of a replica's core or, if it is down, of its disk.
+raft::stored_state visible_state(networked_cluster& cluster, replica_id id) {
+  auto state = cluster.stored(id);
+  if (cluster.running(id)) {
+    const auto& core = cluster.core(id);
+    state.hard_state = {core.term(), core.voted_for()};
+    state.commit = core.commit_index();
+    state.entries.clear();
+    core.log().copy(core.log().first_cached_index(), core.log().last_index(), state.entries);
+  }
+  return state;
+}
+
+std::set<std::string> mids_in(const std::vector<raft::entry_ptr>& entries) {
+  std::set<std::string> mids;
+  for (const auto& entry : entries)
+    if (const auto request = entry ? decode_request(*entry) : std::nullopt)
+      mids.insert(request->id.mid);
+  return mids;
+}
+
+/// Turns a recorded reply into the operand of `expect reply`.
+std::string reply_operand(const std::string& reply) {
+  for (const std::string_view prefix : {"ok ", "mismatch, found "})
+    if (reply.starts_with(prefix))
+      return fmt::format("{} \"{}\"", prefix.substr(0, prefix.find_first_of(" ,")),
+                         reply.substr(prefix.size()));
+  return reply;
+}
+
+} // namespace
+
+std::string runner::describe_request(const tracked_request& request) const {
+  return describe_command(request.command);
+}
+
+std::set<std::string> runner::written_keys() const {
+  std::set<std::string> keys;
+  for (const auto& request : cluster_.requests())
+    if (request.command[0] != "GET" && keys.size() < max_listed)
+      keys.emplace(request.command[1]);
+  return keys;
+}
+
+std::vector<std::string> runner::violations() {
+  std::vector<std::string> firsts;
+  std::set<std::string> invariants;
+  for (const auto& violation : cluster_.verify())
+    if (invariants.insert(violation.substr(0, violation.find(':'))).second)
+      firsts.push_back(violation);
+  return firsts;
+}
+
+std::string runner::final_expectations() {
+  std::string text = cluster_.leader() ? "" : "expect no leader\n";
+  const auto expect = [&](std::string_view subject, const std::function<std::string(replica_id)>& value_at) {
+    std::map<std::string, std::vector<replica_id>> by_value;
+    for (const auto id : cluster_.ids())
+      if (cluster_.running(id))
+        by_value[value_at(id)].push_back(id);
+    for (const auto& [value, ids] : by_value)
+      text += fmt::format("expect {} {}:{}{}\n", subject, format_ids(ids), value.empty() ? "" : " ", value);
+  };
+  for (const auto prop : {property::role, property::term, property::log, property::commit})
+    expect(to_string(prop), [&](replica_id id) { return value_of(prop, id); });
+  for (const auto& key : written_keys())
+    expect(fmt::format("value \"{}\" at", key),
+           [&](replica_id id) { return '"' + cluster_.value(id, key) + '"'; });
+  for (const auto& [client, number] : last_request_) {
+    const auto& replies = replies_[cluster_.request(number).mid];
+    text += fmt::format("expect reply {}: {}\n", client,
+                        replies.empty() ? "none" : reply_operand(replies.back()));
+  }
+  for (const auto& violation : violations())
+    text += fmt::format("expect violation \"{}\"\n", violation.substr(0, violation.find_first_of(":\"")));
+  return text;
+}
+
+void runner::write_replica(json::json_writer& out, replica_id id) {
+  const auto state = visible_state(cluster_, id);
+  const bool is_running = cluster_.running(id);
+  out.member("number", number_of(id));
+  out.member("role", is_running ? value_of(property::role, id) : "down");
+  out.member("is_paused", cluster_.paused(id));
+  out.member("is_voter", !is_running || cluster_.core(id).active_configuration().is_voter(id));
+  out.member("term", state.hard_state.term.value);
+  out.member("vote", state.hard_state.voted_for == no_replica ? 0 : number_of(state.hard_state.voted_for));
+  out.member("commit", state.commit.value);
+  out.member("snapshot", state.snapshot_index().value);
+  out.member("log", std::span(state.entries).last(std::min(max_listed, state.entries.size())),
+             [&](const auto& entry) {
+               out.member("index", entry->index.value);
+               out.member("term", entry->term.value);
+               out.member("text", describe_entry(*entry));
+             });
+  if (is_running && cluster_.core(id).next_deadline() != never)
+    out.member("timer", std::max(duration::zero(), cluster_.core(id).next_deadline() -
+                                                       cluster_.clock(id).to_local(cluster_.now())));
+  std::vector<std::string> values;
+  for (const auto& key : written_keys())
+    if (const auto value = is_running ? cluster_.value(id, key) : ""; !value.empty())
+      values.push_back(printable(key) + '=' + printable(value));
+  out.member("values", values);
+  std::vector<std::uint64_t> unreachable;
+  for (const auto to : cluster_.ids())
+    if (to != id && cluster_.network().is_cut(id, to))
+      unreachable.push_back(number_of(to));
+  out.member("cut_to", unreachable);
+}
+
+void runner::write_requests(json::json_writer& out) {
+  const auto committed = mids_in(cluster_.committed());
+  std::multiset<std::string> logged;
+  for (const auto id : cluster_.ids())
+    logged.merge(mids_in(visible_state(cluster_, id).entries));
+  const auto& all = cluster_.requests();
+  const std::vector latest(all.rbegin(),
+                           all.rbegin() + std::min<std::ptrdiff_t>(max_listed, std::ssize(all)));
+  out.member("request_count", all.size());
+  out.member("requests", latest, [&](const tracked_request& request) {
+    const auto& replies = replies_[request.mid];
+    out.member("client", clients_.name_of(request.client));
+    out.member("text", describe_request(request));
+    out.member("at", request.last_target == no_replica ? 0 : number_of(request.last_target));
+    out.member("reply", replies.empty() ? "" : printable(replies.back()));
+    out.member("is_write", request.command[0] != "GET");
+    out.member("is_committed", committed.contains(request.mid));
+    out.member("logs", logged.count(request.mid));
+  });
+}
+
+void runner::write_state(json::json_writer& out) {
+  out.member("time", cluster_.now() - actors::virtual_epoch);
+  out.member("max_timer", drill_.setup.raft.election_timeout_max);
+  out.member("replicas", cluster_.ids(), [&](replica_id id) { write_replica(out, id); });
+  out.member("cuts", cluster_.network().describe_cuts(format_id));
+  const auto& held = cluster_.network().held_view();
+  out.member("message_count", held.size());
+  out.member("messages", std::span(held).first(std::min(max_listed, held.size())), [&](const auto& message) {
+    const auto decoded = try_decode(message.to, message.bytes);
+    out.member("number", message.number);
+    out.member("from", number_of(message.from));
+    out.member("to", number_of(message.to));
+    out.member("text", decoded ? describe(*decoded) : "malformed");
+    out.member("is_blocked", !is_reachable(message));
+  });
+  write_requests(out);
+}
+
+} // namespace troupe::testkit::drills
