@@ -13,13 +13,25 @@ void warn(std::FILE* out, const std::string& path, std::string_view text) {
   fmt::print(out, "{}{}: {}\n", out == stderr ? program_name() + ": " : "", path, text);
 }
 
+bool ends_in_header(std::string_view text) {
+  return text.empty() || (text.starts_with('{') && text.find('\n') == text.npos);
+}
+
+/// A file hides the traces whose names begin with its own.
+void warn_of_hidden_traces(const std::string& name) {
+  std::error_code ignored;
+  if (!trace::replica_trace_paths(name).empty() || std::filesystem::exists(name + ".2", ignored))
+    warn(stderr, name, fmt::format("reading only this file, and not {}.*", name));
+}
+
 run_files read_recordings(const std::vector<std::string>& paths, std::FILE* warnings) {
   run_files files;
   for (const auto& path : paths)
     try {
       // A process can be killed before it has written its header.
-      if (const auto text = read_file(path); text.empty() && (!files.empty() || &path != &paths.back()))
-        warn(warnings, path, "is empty");
+      if (const auto text = read_file(path);
+          ends_in_header(text) && (!files.empty() || &path != &paths.back()))
+        warn(warnings, path, text.empty() ? "is empty" : "ends within its header");
       else
         files.push_back(trace::read(text, path));
     } catch (const trace::read_error& error) {
@@ -77,6 +89,8 @@ void trace_input::add_options(CLI::App& command) {
 
 trace::timeline trace_input::read(std::FILE* warnings) const {
   reject_duplicate_inputs(files);
+  if (files.size() == 1)
+    warn_of_hidden_traces(files.front());
   auto runs = trace::group_into_runs(read_recordings(files, warnings));
   if (run > runs.size())
     throw usage_error(fmt::format("--run {}: the files are of {}", run, pluralize(runs.size(), "run")));

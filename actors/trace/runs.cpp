@@ -32,6 +32,17 @@ std::string check_lifetimes(const std::vector<recording>& files, const recording
   return {};
 }
 
+/// Whether the process found a log on its disk, and so continues a run. A sole voter's own no-op does not
+/// count.
+bool starts_with_log(const recording& file) {
+  const auto first =
+      std::ranges::find_if(file.records, [](const auto& record) { return !record.raft.empty(); });
+  if (first == file.records.end() || first->type != "start")
+    return false;
+  const auto state = parse(first->raft);
+  return state["last_index"].number() > (state["role"].text == "leader" ? 1U : 0U);
+}
+
 /// Whether the text is ID or ID.NUMBER.
 bool is_replica_suffix(std::string_view text) {
   const auto dot = text.find('.');
@@ -77,7 +88,7 @@ std::vector<std::vector<recording>> group_into_runs(std::vector<recording> files
   for (const auto& [start, i] : by_start) {
     // The first file of a run may have been cut short before the other replicas started.
     const bool is_starting = start < run_start + max_startup_ns && !replicas.contains(files[i].replica);
-    if (!replicas.empty() && start > run_end && !is_starting) {
+    if (!replicas.empty() && start > run_end && !is_starting && !starts_with_log(files[i])) {
       ++run;
       replicas.clear();
     }

@@ -87,7 +87,7 @@ bool survives_chaos() {
   return !failure;
 }
 
-int main() {
+int main() try {
   troupe::testkit::test_cluster cluster(
       {.replicas = 5, .seed = 4, .make_state = [] { return std::make_unique<bank>(); }});
   cluster.elect();
@@ -114,4 +114,7 @@ int main() {
   }
   std::printf("total balance: %llu of 300\n", sum);
   return sum == 300 && cluster.verify().empty() && survives_chaos() ? 0 : 1;
+} catch (const troupe::testkit::usage_error& error) {
+  std::fprintf(stderr, "%s\n", error.what());
+  return 2;
 }

@@ -8,7 +8,7 @@
 
 using namespace std::chrono_literals;
 
-int main() {
+int main() try {
   troupe::testkit::test_cluster cluster({.replicas = 5, .seed = 7});
   const auto first = cluster.elect();
   std::printf("%s is leader in term %llu\n", to_string(first).c_str(),
@@ -32,4 +32,7 @@ int main() {
   for (const auto& violation : cluster.verify())
     std::printf("violation: %s\n", violation.c_str());
   return cluster.verify().empty() ? 0 : 1;
+} catch (const troupe::testkit::usage_error& error) {
+  std::fprintf(stderr, "%s\n", error.what());
+  return 2;
 }

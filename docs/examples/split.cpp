@@ -8,7 +8,7 @@
 
 using namespace std::chrono_literals;
 
-int main() {
+int main() try {
   troupe::testkit::test_cluster cluster(
       {.replicas = 5, .seed = 3, .network = {.loss = 0.05, .delay = 200us, .jitter = 300us}});
   const auto old_leader = cluster.elect();
@@ -33,4 +33,7 @@ int main() {
   for (auto id : cluster.ids())
     std::printf("%s: x = %s\n", to_string(id).c_str(), cluster.value(id, "x").c_str());
   return cluster.get("x") == "after, late" && cluster.verify().empty() ? 0 : 1;
+} catch (const troupe::testkit::usage_error& error) {
+  std::fprintf(stderr, "%s\n", error.what());
+  return 2;
 }

@@ -112,10 +112,10 @@ TEST_CASE("troupe-sim drill: runs each line of a pipe as it arrives, and stops a
   drill.await_output("answers get x: ok 1");
   CHECK(contains(drill.out(), " is down\n"));
   CHECK(contains(drill.out(), " is leader in term 2\n"));
-  input << "crash leader\nput x=2\ncrash leader\n" << std::flush;
+  input << "crash leader\nput x=2\nheal\n\nundo\ncrash leader\n" << std::flush;
   CHECK(drill.wait() == 1);
   CHECK(contains(drill.out(), "put x=2: no reply within 10 s"));
-  CHECK(contains(drill.out(), "-:7: crash leader\n  expected: a leader"));
+  CHECK(contains(drill.out(), "-:10: crash leader\n  expected: a leader"));
   CHECK(run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "/dev/zero"}).status == 2);
 }
 

@@ -352,6 +352,12 @@ TEST_CASE("trace: a run removes only the stale replica traces of an earlier run"
   dir.write("t.jsonl.0004", "");
   for (const auto* other : {"t.jsonl.0005", "t.jsonl.12", "t.jsonl.copy", "u.jsonl.0003"})
     dir.write(other, "unrelated\n");
+  // Without a simulator's trace, they are from a course's simulator.
+  CHECK(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "t.jsonl"}).status == 0);
+  CHECK(contains(run_process(dir, {TROUPE_SIM, "simple-1", "--real", "--trace", "t.jsonl"}).err,
+                 "t.jsonl.0003: is the trace of another run"));
+  CHECK(contains(run_process(dir, {TROUPE_CHECK, "trace", "t.jsonl"}).err, "and not t.jsonl.*"));
+  dir.write("t.jsonl", R"({"event":"header","mode":"real"})");
   CHECK(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "t.jsonl"}).status == 0);
   CHECK_FALSE(std::filesystem::exists(dir / "t.jsonl.0003"));
   CHECK_FALSE(std::filesystem::exists(dir / "t.jsonl.0004"));

@@ -89,6 +89,13 @@ TEST_CASE_FIXTURE(user_directory, "user: a drill's trace has a violation only if
   write("wrong.txt", "start 3 replicas\nexpect leader 2\n");
   run("troupe-sim drill wrong.txt --trace t", 1);
   run("troupe-check trace t", 1, {"line 2: expected leader 2"});
+  write(
+      "gap.txt",
+      "start 1 replica\nlog 1: 1\nentry 1 of term 1: client A puts x=1\ncommit 1: 1\nsnapshot 1: 1\nget x\n");
+  run("troupe-sim drill gap.txt --trace t", 0);
+  run("troupe-trace export --to history t", 2, {"the history is incomplete"});
+  write("torn", R"({"event":"hea)");
+  run("troupe-trace stats t torn", 0, {"torn: ends within its header"});
 }
 
 TEST_CASE_FIXTURE(user_directory, "user: no replica erases an earlier trace, and their runs are told apart") {
@@ -122,6 +129,7 @@ TEST_CASE_FIXTURE(user_directory, "user: a run with too few messages names the p
   run("troupe-sim busy.json --seed 1 --trace t", 1, {"fewer than", "TROUPE_REPLICATION=all"});
   run("TROUPE_REPLICATION=all troupe-sim busy.json --seed 1 --trace t", 0);
   run("head -n 1 t", 0, {"troupe-sim --replication all busy.json --seed 1"});
+  run("troupe-sim chaos --replication all --seed 1 --runs 20", 0);
   run("TROUPE_REPLICATION=most troupe-replica 9 0001", 2, {"expected quorum or all"});
 }
 

@@ -115,7 +115,7 @@ void networked_cluster::schedule_delivery(replica_id to, std::string bytes, inst
     return replica_cluster::deliver(to, std::move(bytes), when);
   std::string error;
   auto reply = parse_envelope(bytes, error);
-  check_usage(reply && reply->dst == to, "the bytes are not a reply to this client");
+  check_usage(reply && reply->dst == to, "the bytes are not a reply to this client", "deliver");
   schedule_at(when, [this, parsed = std::move(*reply)] { on_reply(parsed); });
 }
 

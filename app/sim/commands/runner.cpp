@@ -68,7 +68,7 @@ void check_outputs(const options& opts) {
     if (path != "-")
       require_writable(path);
   if (!opts.trace.empty())
-    remove_replica_traces(opts.trace);
+    remove_replica_traces(opts.trace, opts.mode == run_mode::real);
 }
 
 /// Runs troupe-replica's actors in this process.

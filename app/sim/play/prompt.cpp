@@ -1,12 +1,15 @@
 #include "app/sim/play/prompt.hpp"
 
 #include "app/sim/reports/output_files.hpp"
+#include "protocol/quote.hpp"
 #include "testkit/cluster/drills/session.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <cstdio>
+#include <iomanip>
 #include <sstream>
 
 namespace troupe::sim {
@@ -40,6 +43,18 @@ std::string read_input_line() {
   return line;
 }
 
+/// Ctrl-C discards the line, as in a shell, and not the drill.
+std::string read_at_prompt() {
+  static constexpr std::string_view new_prompt = "\n(\"quit\" or Ctrl-D ends the drill)\ndrill> ";
+  const auto handler = std::signal(
+      SIGINT, [](int) { std::ignore = ::write(STDOUT_FILENO, new_prompt.data(), new_prompt.size()); });
+  fmt::print("drill> ");
+  std::fflush(stdout);
+  auto line = read_input_line();
+  std::signal(SIGINT, handler);
+  return line;
+}
+
 class drill_prompt {
  public:
   explicit drill_prompt(bool verbose) {
@@ -53,9 +68,8 @@ class drill_prompt {
     if (is_terminal_)
       fmt::print("Begin with \"start 3 replicas\" and \"put x=1\", or type \"help\".\n");
     for (bool goes_on = true; goes_on;) {
-      fmt::print("{}", is_terminal_ ? "drill> " : "");
       std::fflush(stdout);
-      const auto line = read_input_line();
+      const auto line = is_terminal_ ? read_at_prompt() : read_input_line();
       goes_on = !line.empty() && (is_terminal_ ? try_line(line) : run_line(line));
     }
     if (is_terminal_)
@@ -92,8 +106,11 @@ class drill_prompt {
     std::istringstream words(line);
     std::string word;
     std::string operand;
-    std::getline(words >> word >> std::ws, operand);
-    operand.erase(operand.find_last_not_of(" \t\r") + 1);
+    if (words >> word && word == "save")
+      words >> std::quoted(operand);
+    if (std::string rest; (word == "save" || word == "undo") && words >> rest && !rest.starts_with('#'))
+      throw std::runtime_error(fmt::format("{}: unexpected {}", word, quote(rest)));
+    const auto next_line = lines_.size() + 1;
     if (word == "quit" || word == "exit")
       return false;
     if (word == "help" || word == "?")
@@ -108,6 +125,8 @@ class drill_prompt {
       save(operand);
     else if (!word.empty() || !is_terminal_)
       run_statement(line);
+    while (!is_terminal_ && lines_.size() < next_line) // so that an error has the number of its input line
+      run_statement("\n");
     return !has_failed_;
   }
 
@@ -127,6 +146,8 @@ class drill_prompt {
   }
 
   void undo() {
+    while (!lines_.empty() && lines_.back() == "\n")
+      lines_.pop_back();
     if (lines_.empty())
       throw std::runtime_error("there is nothing to undo");
     fmt::print("undone: {}", lines_.back());

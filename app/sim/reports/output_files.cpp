@@ -26,16 +26,29 @@ bool looks_like_trace(const std::filesystem::path& path) {
   return text.empty() || text == magic;
 }
 
+bool is_of_real_run(const std::filesystem::path& path) {
+  std::string header;
+  if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored) && looks_like_trace(path))
+    std::getline(std::ifstream(path), header);
+  return header.find(R"("mode":"real")") != header.npos;
+}
+
 } // namespace
 
-void remove_replica_traces(const std::string& trace) {
+void remove_replica_traces(const std::string& trace, bool are_names_needed) {
   namespace fs = std::filesystem;
+  const bool are_replaced = is_of_real_run(trace);
   std::error_code error;
-  for (const auto& file : trace::replica_trace_paths(trace))
-    if (fs::is_regular_file(fs::symlink_status(file, error)) && looks_like_trace(file) &&
-        !fs::remove(file, error) && error)
+  for (const auto& file : trace::replica_trace_paths(trace)) {
+    if (!fs::is_regular_file(fs::symlink_status(file, error)) || !looks_like_trace(file))
+      continue;
+    if (!are_replaced && are_names_needed)
+      throw app::usage_error(
+          fmt::format("{}: is the trace of another run; remove {}.*, or choose another name", file, trace));
+    if (are_replaced && !fs::remove(file, error) && error)
       throw app::usage_error(
           fmt::format("{}: cannot remove the trace of an earlier run: {}", file, error.message()));
+  }
 }
 
 void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill) {

@@ -31,8 +31,10 @@ inline constexpr std::size_t failure_trace_bytes = std::size_t{16} << 20U;
 /// The number of failed runs of one command that leave files. Further ones usually have the same cause.
 inline constexpr std::size_t max_failure_reports = 10;
 
-/// Removes the per-replica traces of an earlier run, so that `run.jsonl*` matches only this run.
-void remove_replica_traces(const std::string& trace);
+/// Removes the replicas' files of the run that `trace` now holds, so that `run.jsonl*` matches only the next.
+/// Those of a course's simulator cannot be made again, so they stay. Throws usage_error if their names are
+/// needed.
+void remove_replica_traces(const std::string& trace, bool are_names_needed);
 
 /// These replace the file, and throw usage_error on a write error.
 void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill);

@@ -4,6 +4,7 @@
 #include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
 #include "testkit/check/history/from_command.hpp"
+#include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/write.hpp"
 #include "testkit/check/trace/client_history.hpp"
 
@@ -32,6 +33,9 @@ client_history finish_history(history_collector& clients) {
   }
   if (observed.is_truncated)
     throw export_error("the trace contains truncated values, but checking APPEND requires complete ones");
+  if (observed.has_log_gaps &&
+      history::check(observed.operations, {}).verdict == history::verdict::not_linearizable)
+    throw export_error("the history is incomplete: a snapshot contains entries that are in no trace");
   return observed;
 }
 

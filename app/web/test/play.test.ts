@@ -50,11 +50,14 @@ pageTest("a value survives a failover", async (page) => {
 });
 
 pageTest("a partition loses a write that was not acknowledged", async (page) => {
-  await click(page, "#run", ".replica.leader", "#isolate", "#put");
+  await click(page, "#put");
+  assert.match(await text(page, "#requests"), /not in any log$/);
+  await click(page, "#back", "#run", ".replica.leader", "#isolate", "#put");
   assert.equal(await page.locator("line.cut").count(), 8);
   assert.match(await text(page, "#requests"), /no replyin 1 of 5 logs, not committed/);
   await click(page, "#run", "#heal", "#run");
-  assert.match(await text(page, "#requests"), /in no log. That is allowed/);
+  assert.match(await text(page, "#requests"), /lost from every log. That is allowed/);
+  assert.match(await text(page, "#events"), /discards the end of its log/);
   assert.match(await save(page), /expect value "x" at 1 2 3 4 5: ""/);
 });
 
@@ -62,7 +65,7 @@ pageTest("figure 8 can be left for its case (e), and resumed", async (page) => {
   await startLesson(page, 5, 3);
   assert.equal(await page.locator('.entry:not(.committed):has-text("x=1")').count(), 4);
   await click(page, "#run");
-  assert.match(await text(page, "#requests"), /okcommitted/);
+  assert.match(await text(page, "#requests"), /ok, from 1committed/);
   await click(page, '#next:text("Return")', "#next", "#next");
   assert.equal(await page.locator('.entry:has-text("x=1")').count(), 0);
   assert.match(await save(page), /expect log 1 2 3 4 5: 1 3 5/);

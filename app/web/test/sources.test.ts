@@ -155,12 +155,14 @@ for (const [name, source] of Object.entries(sources))
     if (!source.isIncomplete) shell("troupe-check history history");
   });
 
-test("the replicas' files show no loss on a link where the simulator has dropped less", () => {
-  const dropped = (link: Record<string, number> = {}) => Object.entries(link).reduce((sum, [name, count]) => sum + (name.endsWith(" sent") ? 0 : count), 0);
+test("the replicas' files show no more losses than messages that the simulator has not delivered", () => {
+  const count = (outcome: string, link: Record<string, number> = {}) => Object.entries(link).reduce((sum, [name, n]) => sum + (name.endsWith(outcome) ? n : 0), 0);
+  // The simulator's own count lacks what a replica sends while it is being killed.
+  const sends = ([from, to]: string[]) => read(`real.${from}`).match(new RegExp(`"to":"(${to}|FFFF)","message"`, "g"))?.length ?? 0;
   const truth = statsOf("real").links;
   for (const source of Object.values(sources).filter((s) => s.lacksFaults))
     for (const [name, link] of Object.entries(statsOf(source.record()).links))
-      assert.ok(dropped(Object.fromEntries(Object.entries(link).filter(([type]) => type.endsWith(" lost")))) <= dropped(truth[name]), name);
+      if (count(" lost", link) > 0) assert.ok(count(" lost", link) <= sends(name.split("->")) - count(" sent", truth[name]), name);
 });
 
 test("the page of a drill lists its statements, and numbers the replicas as it does", async () => {

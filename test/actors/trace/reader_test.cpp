@@ -115,13 +115,25 @@ TEST_CASE("timeline: links a send in one process to the receive in another") {
                                           R"({"from":"0000","message":)" + append + "}"),
                               "b"));
   const trace::timeline timeline(std::move(files));
-  REQUIRE(timeline.records().size() == 4);
+  REQUIRE(timeline.records().size() == 5);
   CHECK(timeline.records()[0].type == "outbound");
   CHECK(timeline.records()[1].type == "datagram");
   CHECK(timeline.cause_of(timeline.records()[1]) == &timeline.records()[0]);
   CHECK(timeline.path_to(timeline.records()[2]).size() == 3);
   CHECK(timeline.effects_of(timeline.records()[0]).size() == 1);
-  CHECK(timeline.effects_of(timeline.records()[3]).empty()); // the retransmission was lost
+  CHECK(timeline.records()[3].event == "unknown");
+  CHECK(
+      timeline.effects_of(timeline.records()[4]).empty()); // nothing tells whether the retransmission arrived
+}
+
+TEST_CASE("reader: a process that starts later begins a new run, unless it has found a log") {
+  for (const int last_index : {0, 1}) {
+    std::vector files(2,
+                      trace::read(header_line("0000") + message(1, 0, "0000", "raft", "raft", "start", 5)));
+    files[1].start_time = files[0].end_time() + 1;
+    files[1].records[0].raft = fmt::format(R"({{"role":"follower","last_index":{}}})", last_index);
+    CHECK(trace::group_into_runs(std::move(files)).size() == (last_index == 0 ? 2 : 1));
+  }
 }
 
 TEST_CASE("timeline: path_to terminates on a causal cycle") {
@@ -191,11 +203,13 @@ TEST_CASE("timeline: aligns the clocks of different machines and links peer mess
   const trace::timeline timeline(std::move(files));
   std::vector<std::int64_t> times;
   for (const auto& record : timeline.records())
-    if (record.type != "link_events")
+    if (record.type != "link_events" && record.event != "unknown")
       times.push_back(record.begin);
   CHECK(times == std::vector<std::int64_t>{1'000'000, 1'200'000, 2'100'000, 2'300'000, 3'000'000, 3'900'000});
-  for (const std::size_t arrival : {1U, 2U, 4U, 5U, 7U, 8U})
+  for (const std::size_t arrival : {1U, 2U, 4U, 5U, 9U})
     CHECK(timeline.cause_of(timeline.records()[arrival]) == &timeline.records()[arrival - 1]);
+  CHECK(timeline.cause_of(timeline.records()[8]) ==
+        &timeline.records()[6]); // the first file ends between them
 }
 
 } // namespace troupe::test::reader_test

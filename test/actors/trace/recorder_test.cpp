@@ -148,10 +148,7 @@ TEST_CASE("trace: arbitrary bytes produce valid JSON") {
     for (std::size_t position = 0; position < 11; ++position) {
       std::string text = "abcdefghijk";
       text[position] = static_cast<char>(byte);
-      auto expected = text;
-      if (byte >= 0x80)
-        expected[position] = '?';
-      CHECK(trace::parse(to_trace_json(text)).text == expected);
+      CHECK(trace::parse(to_trace_json(text)).bytes() == text);
     }
 }
 

@@ -133,6 +133,17 @@ TEST_CASE("trace checker: detects log matching violations") {
             .verdict() == "");
 }
 
+TEST_CASE("trace checker: a sole voter may use a term again, but not an index that it has committed") {
+  for (const bool commits : {false, true}) {
+    trace_builder builder;
+    for (const auto* value : {"a", "b"}) {
+      builder.add_event("start", "0").add("0", "raft", "start", "{}", R"({"role":"leader","term":1})");
+      builder.write("0", entries(entry(1, 1, value))).commit("0", commits ? entry(1, 1, value) : "");
+    }
+    CHECK(builder.verdict() == (commits ? "state machine safety" : ""));
+  }
+}
+
 TEST_CASE("trace checker: detects a leader that lacks a committed entry") {
   trace_builder builder;
   builder.raft("0", R"({"role":"leader","term":1})")

@@ -554,7 +554,7 @@ TEST_CASE("state machine: a failure is shrunk, and its seed replays it") {
   auto options = lease_chaos<defect::unsaved_counter>();
   options.seed = 5;
   const auto failure = testkit::run_chaos(options).value();
-  CHECK(std::ranges::count(failure.report, '\n') == 3); // the violation and two requests
+  CHECK(std::ranges::count(failure.report, '\n') == 4); // the violation, two requests, and how to trace them
   CHECK(failure.report.ends_with(fmt::format(R"(.seed = 5, .keep = "{}")", failure.keep)));
   CHECK(testkit::run_chaos(options).value().report == failure.report);
   options.keep = failure.keep;

@@ -113,6 +113,8 @@ class invariant_checker {
       state.last_index = delta["last_index"].number();
     if (!before.term && delta.has("last_term"))
       forget_lost_entries(state, delta["last_term"].number());
+    if (record.type == "start" && state.role == "leader")
+      forget_entries_of(term);
     if (state.role == "leader")
       check_leader(record, state, before);
     if (delta.has("lease_until"))
@@ -126,6 +128,14 @@ class invariant_checker {
     const auto last = state.log.find(state.last_index);
     const bool is_confirmed = last != state.log.end() && last->second == last_term;
     state.log.erase(is_confirmed ? std::next(last) : state.log.begin(), state.log.end());
+  }
+
+  /// A sole voter starts as the leader. If it crashes before its election is durable, it has sent and
+  /// committed nothing in that term, and uses the term again.
+  void forget_entries_of(std::uint64_t term) {
+    const auto is_of_term = [term](const auto& item) { return item.first.second == term; };
+    std::erase_if(entries_, is_of_term);
+    std::erase_if(predecessors_, is_of_term);
   }
 
   void check_leader(const trace_record& record, replica_state& state, const role_snapshot& before) {

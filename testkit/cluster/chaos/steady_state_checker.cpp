@@ -77,7 +77,7 @@ std::size_t steady_state_checker::heartbeats_since(instant when) const {
   return 1 + static_cast<std::size_t>(with_margin(cluster_.now() - when) / options_.heartbeat_interval);
 }
 
-/// A write costs one request and one response for each follower needed for a quorum.
+/// A write costs one request and one response for each follower that the policy sends it to.
 void steady_state_checker::check_write_cost() {
   const auto replicas = cluster_.ids().size();
   const auto start_time = cluster_.now();
@@ -86,12 +86,13 @@ void steady_state_checker::check_write_cost() {
     if (!write())
       return;
   const auto sent = messages_ - before;
-  const auto needed = sample_size * 2 * (replicas / 2);
+  const bool sends_to_all = options_.replication == raft::replication_mode::all_followers;
+  const auto needed = sample_size * 2 * (sends_to_all ? replicas - 1 : replicas / 2);
   // The commit index is piggybacked on the next write if that comes soon enough.
   const bool separate_notices =
       options_.commit_notice_delay > 0ms && with_margin(4 * latency_) >= options_.commit_notice_delay;
-  const auto allowed = needed * 6 / 5 + (separate_notices ? sample_size : 1) +
-                       heartbeats_since(start_time) * 2 * (replicas - 1);
+  const auto notices = sends_to_all ? sample_size * (replicas - 1) : separate_notices ? sample_size : 1;
+  const auto allowed = needed * 6 / 5 + notices + heartbeats_since(start_time) * 2 * (replicas - 1);
   if (sent > allowed)
     add_violation(fmt::format("message budget: {} writes took {} messages between {} replicas, limit {}",
                               sample_size, sent, replicas, allowed));

@@ -66,6 +66,8 @@ void runner::on_reply(replica_id from, replica_id, const json::envelope& reply) 
   if (const auto* request = cluster_.find_request(reply.mid.value_or("")))
     narrate(fmt::format("{} {} {}: {}{}", number_of(from), is_repeat ? "repeats the answer to" : "answers",
                         describe_request(*request), text, text.ends_with(' ') ? "(no value)" : ""));
+  if (!is_repeat)
+    repliers_[reply.mid.value_or("")] = from;
   replies.push_back(std::move(text));
 }
 

@@ -62,7 +62,7 @@ runner::runner(const parsed_drill& parsed, run_options options)
   for (const auto& entry : parsed.setup.entries)
     last_request_[entry.client] =
         cluster_.register_request(entry.write, clients_.id_of(entry.client), single_attempt);
-  narrate_roles();
+  narrate_changes();
 }
 
 runner::~runner() {
@@ -81,7 +81,7 @@ void runner::narrate(const std::string& text) const {
 }
 
 /// The first call only notes the roles.
-void runner::narrate_roles() {
+void runner::narrate_changes() {
   if (!options_.narrator)
     return;
   for (const auto id : cluster_.ids()) {
@@ -91,6 +91,10 @@ void runner::narrate_roles() {
     if (const auto before = std::exchange(narrated_roles_[id], role); before != role && !before.empty())
       narrate(fmt::format("{} is {}{}", number_of(id), role,
                           cluster_.running(id) ? " in term " + value_of(property::term, id) : ""));
+    if (cluster_.running(id))
+      narrate_log(id);
+    else
+      narrated_log_ends_.erase(id);
   }
 }
 
@@ -120,7 +124,7 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   } catch (const parse_error& error) {
     return make_failure(stmt, {"a valid statement", error.what()});
   }
-  narrate_roles();
+  narrate_changes();
   return std::nullopt;
 }
 
@@ -139,7 +143,7 @@ void runner::run_until(instant deadline, const std::function<bool()>& is_done) {
         if (cluster_.steps() > options_.max_steps)
           fail(fmt::format("at most {} steps of Raft", options_.max_steps),
                "more; \"troupe-sim drill\" runs longer drills");
-        narrate_roles();
+        narrate_changes();
         return is_done && is_done();
       },
       deadline);

@@ -94,7 +94,8 @@ class runner {
 
   void log_event(const std::string& text) const;
   void narrate(const std::string& text) const;
-  void narrate_roles();
+  void narrate_changes();
+  void narrate_log(replica_id id);
   action resolve_leader(const statement& stmt) const;
   void run_until(instant deadline, const std::function<bool()>& is_done = nullptr);
   void run_until_idle() { run_until(cluster_.now()); }
@@ -126,6 +127,9 @@ class runner {
   const parsed_drill& drill_;
   run_options options_;
   std::map<replica_id, std::string> narrated_roles_;
+  std::map<replica_id, std::pair<log_index, term_number>> narrated_log_ends_;
+  std::set<std::string> logged_mids_;          ///< that the narrator has seen in a log
+  std::map<std::string, replica_id> repliers_; ///< by MID; a repeated ok does not count
   client_names clients_;
   std::vector<json::codec> codecs_;               ///< one for each replica
   std::map<std::uint64_t, peer_message> decoded_; ///< cache of decoded in-flight messages, by number

@@ -63,6 +63,18 @@ std::string runner::describe_request(const tracked_request& request) const {
   return describe_command(request.command);
 }
 
+void runner::narrate_log(replica_id id) {
+  const auto& log = cluster_.core(id).log();
+  const auto [last, term] = std::exchange(narrated_log_ends_[id], {log.last_index(), log.last_term()});
+  const bool is_truncated = last >= log.first_index() && log.term_at(last) != term;
+  if (is_truncated)
+    narrate(fmt::format("{} discards the end of its log, which the leader lacks", number_of(id)));
+  for (auto index = std::max(log.first_cached_index(), is_truncated ? log_index{} : last + 1);
+       index <= log.last_index(); ++index)
+    if (const auto request = decode_request(*log.at(index)))
+      logged_mids_.insert(request->id.mid);
+}
+
 std::set<std::string> runner::written_keys() const {
   std::set<std::string> keys;
   for (const auto& request : cluster_.requests())
@@ -152,6 +164,8 @@ void runner::write_requests(json::json_writer& out) {
     out.member("text", describe_request(request));
     out.member("at", request.last_target == no_replica ? 0 : number_of(request.last_target));
     out.member("reply", replies.empty() ? "" : printable(replies.back()));
+    out.member("replier", replies.empty() ? 0 : number_of(repliers_[request.mid]));
+    out.member("was_logged", logged_mids_.contains(request.mid));
     out.member("is_write", request.command[0] != "GET");
     out.member("is_committed", committed.contains(request.mid));
     out.member("logs", logged.count(request.mid));

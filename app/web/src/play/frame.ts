@@ -30,6 +30,8 @@ export interface ClientRequest {
   text: string;
   at: number;
   reply: string;
+  replier: number;
+  was_logged: boolean;
   is_write: boolean;
   is_committed: boolean;
   /** How many logs have it. */

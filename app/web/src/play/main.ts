@@ -8,7 +8,7 @@ import { drawPanels } from "./panels";
 import { Ring } from "./ring";
 import { newCluster, operand, placeIn, stagesOf, titleOf, withStatement } from "./text";
 
-const welcome = "Press Play to watch an election. Then click a replica to put a value, crash it or cut it off, or choose a lesson at the top right. " +
+const welcome = "Click a replica to put a value, crash it or cut it off, or choose a lesson at the top right. " +
   "Nothing moves unless you step or play. Keys: S step, P play, B back, T timeline, 1 to 9 choose a replica.";
 const editor = find<HTMLTextAreaElement>("#text");
 const timeline = find<HTMLIFrameElement>("#timeline");
@@ -97,16 +97,19 @@ class Playground implements Actions {
     this.draw(0);
   }
 
-  async request(isPut: boolean): Promise<void> {
-    const client = String.fromCharCode(65 + ((this.frame?.request_count ?? 0) % 26));
-    const [key, value] = [operand(input("key").value), input("value").value];
-    await this.append(`client ${client} ${isPut ? `puts ${key}=${operand(value)}` : `gets ${key}`} at ${this.choice.replica}`);
+  request(isPut: boolean): void {
+    const [key, value, replica] = [input("key").value, input("value").value, this.choice.replica];
+    void this.enqueue(() => {
+      const client = String.fromCharCode(65 + ((this.frame?.request_count ?? 0) % 26));
+      return this.append(`client ${client} ${isPut ? `puts ${operand(key)}=${operand(value)}` : `gets ${operand(key)}`} at ${replica}`);
+    });
     if (isPut && /^\d{1,9}$/.test(value)) input("value").value = String(Number(value) + 1); // so that the writes differ
   }
 
   async back(): Promise<void> {
     this.pause();
-    if (this.frame) await this.load(this.earlierTexts.at(-1) ?? this.frame.previous_text, { isUndo: true });
+    if (this.frame && editor.value !== this.frame.text) editor.value = this.frame.text;
+    else if (this.frame) await this.load(this.earlierTexts.at(-1) ?? this.frame.previous_text, { isUndo: true });
   }
 
   async next(): Promise<void> {
@@ -164,7 +167,7 @@ class Playground implements Actions {
     this.ring.draw(frame, choice, flight_ms);
     drawPanels(frame, choice, this);
     const place = placeIn(this.lessons, frame.text);
-    find("#caption").replaceChildren(element("b", "", place?.heading), " ", place?.caption ?? welcome);
+    find("#caption").replaceChildren(element("b", "", place?.heading), " ", place?.caption ?? (frame.time === 0 ? `Press Play to watch an election. ${welcome}` : welcome));
     Object.assign(find("#next"), { hidden: !place?.next, textContent: place?.next?.label });
     input("back").disabled = this.earlierTexts.length === 0 && frame.previous_text === frame.text;
     if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
@@ -177,8 +180,7 @@ function bindButtons(playground: Playground): void {
   on("step", "click", () => playground.append("step"));
   on("run", "click", () => playground.append("run 3 s"));
   on("next", "click", () => playground.next());
-  on("put", "click", () => playground.request(true));
-  on("get", "click", () => playground.request(false));
+  for (const id of ["put", "get"]) find(`#${id}`).addEventListener("click", () => playground.request(id === "put"));
   on("show-timeline", "click", () => playground.toggleTimeline());
   on("reload", "click", () => playground.load(editor.value));
   on("save", "click", () => playground.save());
@@ -202,7 +204,8 @@ function bindButtons(playground: Playground): void {
 
 function bindKeys(playground: Playground): void {
   const buttons: Record<string, string> = { b: "back", s: "step", p: "play", r: "run", n: "next", t: "show-timeline" };
-  addEventListener("keydown", ({ key, target, ctrlKey, metaKey, altKey }) => {
+  addEventListener("keydown", (event) => {
+    const { key, target, ctrlKey, metaKey, altKey } = event;
     const statement = input("statement").value.trim();
     if (key === "Enter" && target === editor && (ctrlKey || metaKey)) find("#reload").click();
     if (key === "Enter" && target === input("value")) find("#put").click();
@@ -211,7 +214,8 @@ function bindKeys(playground: Playground): void {
         await playground.append(statement);
         if (input("statement").value.trim() === statement) input("statement").value = "";
       });
-    if (ctrlKey || metaKey || altKey || (target as Element).matches("input, textarea, select")) return;
+    if (ctrlKey || metaKey || altKey || (target as Element).matches("input, textarea")) return;
+    if (key.length === 1 && key !== " " && (target as Element).matches("select")) event.preventDefault(); // or it chooses an option
     if (/^[1-9]$/.test(key)) playground.choose({ replica: Number(key) });
     document.getElementById(buttons[key.toLowerCase()])?.click();
   });

@@ -19,6 +19,7 @@ function drawControls(frame: Frame, choice: Choice, actions: Actions): void {
   const offer = (id: string, label: string, statement: string, properties = {}) => button(id, label, () => actions.run(statement), { title: statement, ...properties });
   const isDown = role === "down";
   find("#chosen").textContent = `Replica ${number}${replica.vote ? `, voted for ${replica.vote}` : ""}`;
+  find("#values").textContent = replica.values.join(" ").length > 9 ? `Values at ${number}: ${replica.values.join(" ")}` : ""; // too long for their column
   find("#put").textContent = `Put at ${number}`;
   find("#get").textContent = `Get at ${number}`;
   find("#process").replaceChildren(
@@ -56,6 +57,7 @@ function drawLogs({ replicas }: Frame): void {
 function drawMessages(frame: Frame, choice: Choice, actions: Actions): void {
   const count = frame.message_count > frame.messages.length ? `the oldest ${frame.messages.length} of ${frame.message_count}` : frame.message_count || "none";
   find("#message-count").textContent = `(${count})`;
+  find("#all-messages").replaceChildren(...["deliver", "drop"].map((verb) => button(`${verb}-all`, `${verb} all`, () => actions.run(`${verb} all`), { disabled: frame.message_count === 0 })));
   find("#cuts").textContent = frame.cuts && `Cut (dashed): ${frame.cuts}`;
   find("#messages").replaceChildren(...frame.messages.flatMap((message, position) => {
     const { number, from, to, text, is_blocked } = message;
@@ -70,21 +72,22 @@ function drawMessages(frame: Frame, choice: Choice, actions: Actions): void {
   document.querySelector("#fields")?.scrollIntoView({ block: "nearest" });
 }
 
-function fateOf({ is_write, is_committed, logs }: ClientRequest, replicas: number): string {
+function fateOf({ is_write, is_committed, was_logged, logs }: ClientRequest, { replicas }: Frame): string {
   if (!is_write) return "";
-  if (is_committed) return "committed";
-  return logs > 0 ? `in ${logs} of ${replicas} logs, not committed` : "in no log. That is allowed: only “ok” promises that a write is kept";
+  if (is_committed) return logs > 0 || replicas.some((replica) => replica.snapshot > 0) ? "committed" : "committed, but lost: no log has it any more";
+  if (logs > 0) return `in ${logs} of ${replicas.length} logs, not committed`;
+  return was_logged ? "lost from every log. That is allowed: it was never committed, so no client got “ok”" : "not in any log";
 }
 
 function drawRequests(frame: Frame, actions: Actions): void {
   find("#requests").replaceChildren(...frame.requests.map((request, position) => {
-    const { client, text, at, reply } = request;
+    const { client, text, at, reply, replier } = request;
     const target = /^redirect to (\d+)$/.exec(reply)?.[1];
     const canFollow = target && client && Number(target) !== at && frame.requests.find((other) => other.client === client) === request;
     const answer = canFollow
       ? button(`follow-${position}`, reply, () => actions.run(`client ${client} retries at ${target}`), { title: "Follow the redirect" })
-      : reply === "" || Number(target) === at ? "no reply" : reply.replace(/ $/, " (no value)");
-    return holding(element("tr"), element("td", "", `${client && `${client}: `}${text}${at ? ` at ${at}` : ""}`), holding(element("td"), answer), element("td", "hint", fateOf(request, frame.replicas.length)));
+      : reply === "" || Number(target) === at ? "no reply" : reply.replace(/ $/, " (no value)") + (replier === at ? "" : `, from ${replier}`);
+    return holding(element("tr"), element("td", "", `${client && `${client}: `}${text}${at ? ` at ${at}` : ""}`), holding(element("td"), answer), element("td", "hint", fateOf(request, frame)));
   }));
 }
 

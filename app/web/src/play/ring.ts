@@ -52,9 +52,11 @@ export class Ring {
     const group = shape(this.root, "g", { class: "link" });
     shape(group, "title", {}, toggleLink(a, b));
     group.addEventListener("click", () => this.actions.run(toggleLink(a, b)));
+    const middle = between(this.centres[a.number - 1], this.centres[b.number - 1], 0.5);
+    const isCovered = this.centres.some((centre) => distance(middle, centre) < replicaRadius * this.scale + 4);
+    const [x2, y2] = between(middle, [0, 0], isCovered ? 0.15 : 0); // so that it passes the replica between them
     for (const [from, to] of [[a, b], [b, a]]) {
       const [x1, y1] = this.centres[from.number - 1];
-      const [x2, y2] = between([x1, y1], this.centres[to.number - 1], 0.5);
       for (const name of [from.cut_to.includes(to.number) ? "cut" : "", "target"]) shape(group, "line", { x1, y1, x2, y2, class: name });
     }
   }

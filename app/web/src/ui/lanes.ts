@@ -87,8 +87,11 @@ function drawSelection(scene: Scene): void {
 
 function drawStep(scene: Scene, row: number): void {
   const { ctx, trace, x } = scene;
-  const cause = trace.causes[row];
-  if (cause < 0) return;
+  let cause = trace.causes[row];
+  // A message is recorded before the handler that sends it, so a line through it would run backwards.
+  const isEarly = (other: number) => trace.kind(other) === Kind.network && trace.begin[other] < trace.begin[trace.causes[other]];
+  if (cause < 0 || isEarly(row)) return;
+  if (isEarly(cause)) cause = trace.causes[cause];
   const [y1, y2] = [rowY(scene, cause), rowY(scene, row)];
   if (y1 < 0 || y2 < 0) return;
   ctx.beginPath();

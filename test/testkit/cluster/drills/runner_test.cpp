@@ -85,7 +85,7 @@ TEST_CASE("drill: a failure lists all replicas and in-flight messages") {
                 "  1: leader in term 1, vote 1, leader 1, commit 0, log 1\n"
                 "  2: follower in term 1, vote 1, leader none, commit 0, log (empty)\n"
                 "  3: down\n"
-                "  in flight: 1 -> 2 append_request; 1 -> 3 append_request\n");
+                "  in flight: 1 -> 2 append_request (message 9); 1 -> 3 append_request (message 10)\n");
 }
 
 TEST_CASE("drill: an unexpected violation fails the statement that caused it") {
