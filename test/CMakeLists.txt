@@ -50,7 +50,7 @@ target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 troupe_test(test_programs IO_BOUND
   LIBRARIES troupe_processes troupe_disk troupe_rapidjson
   RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica c_probe cpp_probe
-       user_tests)
+       user_tests held_clock)
 troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.cpp)
 
 # troupe_test_helper(<name> <source> <library>...): a program that takes longer to optimize than to run.
@@ -72,6 +72,7 @@ find_package(Threads REQUIRED)
 add_executable(c_probe app/replicas/probe.c)
 target_compile_options(c_probe PRIVATE -O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 target_link_libraries(c_probe PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
+add_library(held_clock MODULE support/held_clock.c)
 add_library(slow_syncs MODULE support/slow_syncs.c) # for scripts/stress
 add_executable(faulty_replica app/faulty_replica.cpp)
 target_link_libraries(faulty_replica PRIVATE troupe_rapidjson)

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <csignal>
 #include <doctest/doctest.h>
+#include <sys/stat.h>
 
 namespace troupe::test::diagnose_test {
 
@@ -257,7 +258,9 @@ TEST_CASE("an interrupted diagnosis prints what it has") {
   const temp_directory dir;
   simulator run(dir, {"diagnose", "--replica", link_replica(dir, "variant.py", "double-vote"), "--seed", "1",
                       "--jobs", "1"});
-  REQUIRE(eventually([&] { return contains(run.err(), "found double-vote"); }));
+  // This is computation, which takes as long as the machine needs, like that of `finish`.
+  while (!eventually([&] { return contains(run.err(), "found double-vote"); }))
+    REQUIRE_FALSE(run.has_exited());
   run.signal(SIGINT);
   const auto result = run.finish();
   CHECK(result.status == 130);
@@ -508,10 +511,18 @@ TEST_CASE("only a diagnosis cuts a retry loop short, and only once the run has f
 
 TEST_CASE("a run that the time limit ends reports what it has shown") {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, "variant.py", "crashes-and-crawls"),
-                               {"--time-limit", "10", "--jobs", "1"});
+  const auto replica = link_replica(dir, "variant.py", "crashes-and-crawls");
+  REQUIRE(::mkfifo((dir / "crawls").c_str(), 0600) == 0); // a replica's writes go to an overlay
+  sim_result result{
+      run_process(dir, {"/usr/bin/env", "ASAN_OPTIONS=verify_asan_link_order=0",
+                        std::string("LD_PRELOAD=") + HELD_CLOCK, "RELEASES_CLOCK=" + dir / "crawls",
+                        TROUPE_SIM, "diagnose", "--replica", replica, "--seed", "1", "--time-limit", "2",
+                        "--jobs", "1", "--json", "report"}),
+      rapidjson::Document()};
+  REQUIRE_MESSAGE(result.report.Parse(file_contents(dir / "report")).IsObject(), result.err);
   REQUIRE_MESSAGE(result.report["runs"].Size() == 1, result.out);
   CHECK(result.report["runs"][0]["partial"].GetBool());
+  REQUIRE_FALSE(result.report["findings"].Empty());
   CHECK(result.report["findings"][0]["rule"] == "crash");
 }
 

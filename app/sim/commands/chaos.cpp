@@ -175,7 +175,10 @@ void validate_chaos_options(const chaos_options& options) {
   reject_stdout(options.html, "report");
   reject_stdout(options.history, "history");
   reject_stdout(options.trace, "trace");
-  require_writable_parent(options.trace);
+  if (options.runs == 1 && !options.shrink)
+    require_writable(options.trace);
+  else
+    require_writable_parent(options.trace); // the names will have the seeds
   require_writable(options.html);
   require_writable(options.history);
 }

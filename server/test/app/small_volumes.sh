@@ -27,7 +27,8 @@ start() {
   start_group "a b c" 7001
   await_group a b c
 }
-resize() { mount -o remount,size="$2" "$work_dir/$1"; }
+# In a user namespace, the kernel would reject the owner among the old options.
+resize() { mount --options-mode ignore -o remount,size="$2" "$work_dir/$1"; }
 
 # flood COMMAND COUNT [FIRST_KEY]: pipelines that many commands with 100 KB that hardly compress, and prints the errors.
 flood() {

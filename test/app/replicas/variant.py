@@ -149,7 +149,8 @@ FAULTS = {
     "no-log-in-requests": [(", last_entry=self.last_entry()", ""), (UP_TO_DATE, "True")],
     "hasty-elections": [("(0.3, 0.6)", "(0.12, 0.15)")],
     "goes-back-by-one": [("self.next_index[peer] = index\n                self.send_entries(peer)", "self.next_index[peer] -= 1")],
-    "crashes-and-crawls": [before(READ_REPLY, "1 / (len(self.log) - 40) if self.term == 1 else sum(range(10**7))")],
+    "crashes-and-crawls": [before(READ_REPLY, "1 / (len(self.log) - 40) if self.term == 1 else "
+                                              "(os.open(os.environ['RELEASES_CLOCK'], os.O_NONBLOCK), sum(range(10**7)))")],
     "crashes-late": [before(READ_REPLY, "1 / (len(self.log) - 200)")],
     "followers-answer": [('waiting.\n                if self.role == "leader":', 'waiting.\n                if True:')],
     "starter-code": [("replica.tick()", "None"), ("replica.receive(", "print(")],
