@@ -83,7 +83,7 @@ export class StatePanel {
     set("vote", known && state.vote !== "FFFF" ? state.vote : "–");
     set("commit", known ? String(state.commit) : "–");
     set("applied", known ? String(state.applied) : "–");
-    set("lease", state.leaseUntil > now ? formatDuration(state.leaseUntil - now) : "–");
+    set("lease", state.leaseUntil > Math.max(0, now) ? formatDuration(state.leaseUntil - now) : "–");
   }
 
   private drawMatrix(states: State[], row: number, theme: Theme): void {
