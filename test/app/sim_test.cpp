@@ -209,9 +209,11 @@ TEST_CASE("excessive output blocks neither the replica nor the simulator") {
 }
 
 TEST_CASE("parallel runs use consecutive seeds") {
+  // Fifteen replicas share the machine, and must answer on real time.
+  const auto light_run = scenario_prefix + R"("lifetime": 0.5, "requests": 6, )" + lenient_thresholds;
   const temp_directory dir;
   const auto result = simulate(dir, {"--real", "--replica", faulty_replica(dir, "none"), "--seed", "5",
-                                     "--runs", "3", "--jobs", "3", dir.write("short.json", short_run)});
+                                     "--runs", "3", "--jobs", "3", dir.write("short.json", light_run)});
   CAPTURE(result.out);
   CHECK(result.status == 0);
   REQUIRE(result.report["runs"].Size() == 3);

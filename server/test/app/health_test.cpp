@@ -69,10 +69,13 @@ struct rotation_fixture {
     node.await_log(expected_log);
   }
   bool accepts(const std::string& ca, const std::string& password) const {
+    return status_with(ca, password) == 0;
+  }
+  int status_with(const std::string& ca, const std::string& password) const {
     shell(fmt::format("echo {} > attempt", password));
     return status_of(node,
                      fmt::format("--tls-ca {}/ca.pem --password-file {}", files / ca, files / "attempt"))
-               .status == 0;
+        .status;
   }
   /// Makes the live certificate end in an hour, or an hour ago.
   void set_remaining_seconds(const std::string& name, long seconds) const {
@@ -231,7 +234,8 @@ TEST_CASE_FIXTURE(rotation_fixture, "health: bad credentials leave the old ones 
   }
   set_remaining_seconds("127.0.0.1.pem", -3'600);
   reload("127.0.0.1.pem: expired at");
-  await([&] { return accepts("old", "first"); });
+  constexpr int degraded = 1; // the login works, but the node could not restart with these files
+  await([&] { return status_with("old", "first") == degraded; });
   set_remaining_seconds("127.0.0.1.pem", 3'600);
   reload("warning: the client certificate expires at");
 }

@@ -123,7 +123,7 @@ TEST_CASE("recover: a write that crashes its trial never enters the log" * docte
   node.program = LEAKING_SERVER; // it has no budget, which would refuse the write
   node.start({}, wrapper);
   redis_client client(node.port());
-  REQUIRE(client.call("TROUPE LIMITS max-request-memory 2gb") == "+OK");
+  REQUIRE(client.call("CONFIG SET max-request-memory 2gb max-request-time-ms 60000") == "+OK");
   CHECK(client.call("SETRANGE big 500000000 x").empty());
   CHECK(node.wait() == "exited with status 2");
   node.start({}, wrapper);

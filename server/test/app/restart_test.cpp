@@ -32,7 +32,9 @@ void start_leaking(server_process& node, const std::vector<std::string>& args = 
 
 /// Makes a checksum take many steps.
 void fill(const server_process& node) {
-  REQUIRE(redis_client(node.port()).call("SETRANGE big 60000000 x") == ":60000001");
+  redis_client client(node.port());
+  REQUIRE(client.call("CONFIG SET max-request-time-ms 60000") == "+OK");
+  REQUIRE(client.call("SETRANGE big 60000000 x") == ":60000001");
 }
 
 bool serves(const server_process& node) {
@@ -103,7 +105,7 @@ TEST_CASE("restart: a replay does not hold deleted data beside the data that has
 TEST_CASE("restart: none is needed after a write that exceeds the memory but not the limits" *
           doctest::skip(is_sanitized)) {
   server_process node;
-  node.start({}, small_memory);
+  node.start({"--max-request-time-ms", "60000"}, small_memory);
   redis_client client(node.port());
   REQUIRE(client.call("CONFIG SET max-request-memory 2gb max-script-memory 2gb max-script-time-ms 60000") ==
           "+OK");

@@ -245,7 +245,7 @@ TEST_CASE("server: reads --config or TROUPE_CONFIG, and rejects unknown settings
 
 TEST_CASE("server: SLOWLOG records a slow command") {
   server_process server;
-  server.start();
+  server.start({"--max-script-time-ms", "60000"});
   redis_client client(server.port());
   CHECK(client.call("EVAL \"for i = 1, 20000000 do end\" 0") == "$-1");
   CHECK(client.call("SLOWLOG LEN") == ":1");
