@@ -54,7 +54,7 @@ core::core(replica_id self, configuration initial, const options& opts, instant 
           log_.last_index().value, recovered_commit_.value);
   stored_ = log_.last_index();
   // A leader's lease may rely on a response sent just before the restart. This cannot apply on the first
-  // start.
+  // start. Drill: pitfall-02-stickiness-after-restart.
   leader_lease_until_ = hard_state_.term > term_number{} ? now + opts.election_timeout_min : now;
   // Promises are not stored, so assume one from just before the restart.
   promised_until_ = can_self_elect() ? now : now + opts.promise_time;
@@ -91,7 +91,8 @@ void core::restore_log(stored_state& recovered) {
 }
 
 /// Whether this replica may become leader without waiting for an election timeout. Being the sole voter is
-/// not enough: a leader that removed itself keeps serving lease reads until its removal commits.
+/// not enough: a leader that removed itself keeps serving lease reads until its removal commits. Drill:
+/// members-sole-voter-waits-for-lease.
 bool core::can_self_elect() const {
   const bool is_config_committed = configurations_.back().first <= std::max(commit_, recovered_commit_);
   const bool had_no_other_leader = hard_state_.term == term_number{} || hard_state_.voted_for == self_;
@@ -178,7 +179,8 @@ void core::become_follower(term_number term, replica_id leader) {
     abandon_backlog();
   if (was_leader)
     reject_reads(reject_reason::not_leader);
-  // Only a new term clears the vote; stepping down within a term does not.
+  // Only a new term clears the vote. A candidate or a leader that steps down within its term has voted for
+  // itself, and a second vote could elect a second leader. Drill: pitfall-01-step-down-keeps-vote.
   if (term > hard_state_.term)
     hard_state_ = {term, no_replica};
   role_ = follower{leader, {}};
@@ -228,6 +230,10 @@ instant core::next_deadline() const {
 
 // ---- the log
 
+/// A configuration takes effect when it enters the log, and ends if it is truncated (thesis 4.1). Its commit
+/// therefore proves that a majority uses it, which the next change relies on. A replica that waited to learn
+/// of the commit could fall two changes behind, and form a majority of its own. Drill:
+/// members-removal-undone.
 void core::append_to_log(entry_ptr entry, std::size_t bytes) {
   if (const auto* config = std::get_if<configuration>(&entry->payload))
     configurations_.emplace_back(entry->index, *config);

@@ -7,7 +7,8 @@
 namespace troupe::raft {
 
 /// Leader stickiness: a replica with recent leader contact grants no votes. Otherwise a replica returning
-/// from a partition could depose the leader, and leases would be unsafe.
+/// from a partition could depose the leader, and a new leader could accept writes while the old one still
+/// serves reads from its lease. Drills: thesis-4-2-3-disruptive-replica and thesis-6-4-1-lease.
 bool core::in_leader_lease() const {
   if (now_ < promised_until_)
     return true;
@@ -121,6 +122,16 @@ void core::request_votes() {
       election, vote_request{hard_state_.term, log_.last_index(), log_.last_term(), election.transfer});
 }
 
+/// Grants or refuses a vote. Two guarantees rest on this, and both use that any two majorities share a voter.
+///
+/// A term has at most one leader, because the shared voter has voted for only one of them (section 5.2). That
+/// must hold across a crash, so the reply waits until the vote is durable. Drills:
+/// pitfall-02-restart-keeps-vote and pitfall-02-forgotten-vote.
+///
+/// A leader has every committed entry (section 5.4.3). One of its voters has that entry, and accepts only a
+/// log that is at least as up to date as its own. If both logs end in the same term, the candidate's contains
+/// the voter's. If it ends in a later term, it comes from a leader that had the entry by this same argument.
+/// Drills: section-5-4-1-election-restriction and section-5-4-3-leader-completeness.
 void core::on_message(replica_id from, vote_request& message) {
   if (message.term < hard_state_.term)
     return send_after_persist(from, vote_reply{hard_state_.term, false, commit_});
@@ -187,6 +198,7 @@ void core::become_leader() {
   stalls_.on_elected(now_);
   connections_.is_leader_lost = false;
   track_followers();
+  // Inherited entries commit only with one of this term, and no client may come. Drill: pitfall-14-no-op.
   append_new(no_op{});
   for (auto i = commit_ + 1; i <= log_.last_index(); ++i)
     leader_state().uncommitted_bytes += log_.bytes_at(i);

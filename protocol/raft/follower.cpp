@@ -30,12 +30,21 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
 }
 
 /// Sends the current term to a stale leader. Omits the sequence number, because those restart in each term:
-/// if re-elected, that leader could mistake the response for an acknowledgement of a newer message.
+/// if re-elected, that leader could mistake the response for an acknowledgement of a newer message. Drill:
+/// pitfall-20-stale-sequence-number.
 void core::reject_stale_leader(replica_id to, term_number sender_term) {
   if (sender_term < hard_state_.term)
     send_after_persist(to, append_rejected{hard_state_.term, {}, {}, log_.last_index() + 1});
 }
 
+/// Accepts entries only if this log has the one before them (section 5.3).
+///
+/// A term has one leader, which creates one entry for each index. So an index and a term identify an entry.
+/// Every replica that has it has made this same check for its predecessor, and so on back to the start. One
+/// matching entry thus proves that the two logs are equal up to there. Drill: figure-7.
+///
+/// The acknowledgement waits for the disk. The leader may reply to a client on the strength of it, and a
+/// crash must not then leave the entry on a minority. Drill: pitfall-16-persist-before-sending.
 void core::on_message(replica_id from, append_request& message) {
   if (!accept_leader(from, message.term, message.sequence))
     return reject_stale_leader(from, message.term);
@@ -53,7 +62,8 @@ void core::on_message(replica_id from, append_request& message) {
   }
   if (!store_entries(message))
     return;
-  // Commit only entries that this request proved to match. Later ones may come from an earlier leader.
+  // Commit only entries that this request proved to match. Later ones may come from an earlier leader, and
+  // differ from those that the commit index refers to. Drill: pitfall-11-commit-only-matched-entries.
   auto& role = std::get<follower>(role_);
   const auto last_matched = message.previous_index + message.entries.size();
   role.verified = std::max(role.verified, last_matched);
@@ -78,8 +88,12 @@ bool core::skip_compacted(append_request& message) const {
   return true;
 }
 
-/// Appends missing entries and replaces conflicting ones. Keeps all others, because a stale or short request
-/// must not truncate the log. Returns false on a conflict with a committed entry.
+/// Appends missing entries and replaces conflicting ones. Returns false on a conflict with a committed entry.
+///
+/// The end of a request is not the end of the leader's log. A request can arrive after a longer one, which
+/// this replica has acknowledged, and the leader has perhaps committed. Truncating there would take back that
+/// acknowledgement. Only a different term at the same index proves that the leader lacks an entry, which
+/// therefore is not committed. Drills: pitfall-10-stale-appends and pitfall-10-real-conflict.
 bool core::store_entries(append_request& message) {
   for (auto& entry : message.entries) {
     const auto local_term = log_.term_at(entry->index);

@@ -152,8 +152,14 @@ void core::leader_step() {
   maybe_release_backpressure();
 }
 
-/// Only entries of the current term commit by counting replicas; earlier ones commit indirectly (section
-/// 5.4.2).
+/// Commits what a quorum has stored, if that ends in an entry of this term (section 5.4.2).
+///
+/// An entry of an earlier term is not safe even on a majority. Voters compare the terms of last entries, so a
+/// replica that lacks it, but has a stray entry of a term in between, can still be elected and overwrite it.
+/// Once a majority also has an entry of this term, they refuse that replica. The earlier entries therefore
+/// commit together with the new one. Drills: figure-8-old-term and figure-8-no-op.
+///
+/// The leader sends entries while it writes them, so its own copy counts only once it is durable.
 void core::advance_commit() {
   const auto quorum_index = quorum_value<log_index>(stored_, [](const progress& peer) { return peer.match; });
   if (quorum_index <= commit_ || log_.term_at(quorum_index) != hard_state_.term)
@@ -280,6 +286,10 @@ void core::maybe_release_backpressure() {
 
 // ---- responses
 
+/// Counts a follower's copy towards the commit. An acknowledgement from an earlier term proves nothing, even
+/// if this replica also led then: a leader in between may have overwritten those entries. Within one term,
+/// the leader's log only grows, so a late acknowledgement is still true. Drills:
+/// pitfall-05-stale-acknowledgement and pitfall-12-match-index-monotonicity.
 void core::on_message(replica_id from, append_accepted& message) {
   if (!observe_term(message.term))
     return;

@@ -86,13 +86,20 @@ std::optional<std::string> validate_config_change(const configuration& from, con
 
 } // namespace
 
+/// Returns why the configuration cannot change now, or null (thesis 4.1).
+///
+/// Replicas adopt a change at different times, so two configurations are in use at once. If they differ by
+/// one voter, any majorities of the two still overlap. That is not so after two changes, and the second must
+/// therefore wait until the first is committed. Drill: pitfall-25-one-change-at-a-time.
 const char* core::reconfigure_error() const {
   const auto* state = as_leader();
   if (!state)
     return "only a leader can change the configuration";
   if (state->transfer)
     return "no change during a leadership transfer";
-  // Otherwise two leaders could each rely on a change that the other has not seen (thesis 4.1, 2015 errata).
+  // An earlier leader may have left another change on a minority, which would differ from this one by two
+  // voters. Once an entry of this term is committed, no replica with that change can be elected (the errata
+  // of 2015). Drill: thesis-4-1-two-leaders-change-members.
   if (commit_ < state->term_start)
     return "no change before an entry of this term is committed";
   if (configurations_.back().first > commit_)

@@ -30,7 +30,10 @@ bool core::enqueue_read(std::uint64_t id) {
     effects_.rejected_reads.push_back({id, reject_reason::busy});
     return false;
   }
-  // Only responses to messages sent after the read arrived can confirm leadership.
+  // A later leader may already have acknowledged writes, without this one knowing. It would need the votes of
+  // a majority, so a majority that still answers in this term rules it out. But an answer vouches only for
+  // the time before it, so its request must be sent after the read has arrived. Drills:
+  // section-8-partitioned-leader and pitfall-20-stale-read-confirmation.
   state->pending_reads.push_back({id, state->next_sequence});
   return true;
 }
@@ -52,7 +55,9 @@ instant core::lease_until() const {
 }
 
 /// The lease that needs no `renew_lease`. It starts when the acknowledged messages were sent. Each follower's
-/// stickiness period starts later, on receipt, and so outlasts the lease.
+/// stickiness period starts later, on receipt, and so outlasts the lease. Any majority includes one of those
+/// followers or this leader, so nobody else is elected meanwhile, provided that the clocks advance at nearly
+/// the same rate. Drill: thesis-6-4-1-lease.
 instant core::standing_lease_until() const {
   const auto* state = as_leader();
   constexpr instant expired{duration::min() / 2};
@@ -68,8 +73,11 @@ instant core::standing_lease_until() const {
   return quorum_value(now_, confirmed) + options_.lease;
 }
 
-/// Releases the reads confirmed by the lease or a ReadIndex round, and starts a round for the rest. Reads
-/// wait until an entry of this term commits, because the commit index may be stale until then (section 8).
+/// Releases the reads confirmed by the lease or a ReadIndex round, and starts a round for the rest.
+///
+/// A new leader has all committed entries, but does not know which they are: its predecessor may have replied
+/// to a client, and crashed before it told anyone else. Reads therefore wait until an entry of this term
+/// commits, which covers all of those (section 8). Drill: pitfall-19-no-read-before-no-op.
 void core::serve_reads() {
   auto& state = leader_state();
   if (state.pending_reads.empty() || commit_ < state.term_start)

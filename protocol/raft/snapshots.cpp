@@ -130,6 +130,8 @@ void core::on_message(replica_id from, snapshot_reply& message) {
 // ---- receiving
 
 /// A log with a snapshot's last entry also has all earlier ones, and must not be truncated by that snapshot.
+/// The snapshot may be a late copy, and the leader may have committed later entries because this replica has
+/// acknowledged them. Drill: pitfall-18-late-snapshot.
 bool core::has_entry(log_index index, term_number term) const {
   return index <= commit_ || log_.term_at(index) == term;
 }
