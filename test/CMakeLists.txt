@@ -73,7 +73,8 @@ add_executable(c_probe app/replicas/probe.c)
 target_compile_options(c_probe PRIVATE -O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 target_link_libraries(c_probe PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
 add_library(held_clock MODULE support/held_clock.c)
-add_library(slow_syncs MODULE support/slow_syncs.c) # for scripts/stress
+add_library(slow_disk MODULE support/slow_disk.c) # for scripts/stress and the server's harness
+set_target_properties(slow_disk PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 add_executable(faulty_replica app/faulty_replica.cpp)
 target_link_libraries(faulty_replica PRIVATE troupe_rapidjson)
 target_compile_options(faulty_replica PRIVATE -O0)

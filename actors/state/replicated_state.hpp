@@ -94,6 +94,13 @@ class replicated_state {
   bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
   /// Whether the snapshot or the checksum in progress has overdue parts, also if the log store can take none.
   bool is_behind() const { return overdue_bytes() > 0; }
+  /// The size of those parts.
+  std::uint64_t overdue_bytes() const {
+    const auto overdue = [](const auto& work) {
+      return work.due_offset - std::min(work.offset, work.due_offset);
+    };
+    return std::max(has_parts_left() ? overdue(*pending_) : 0, hashing_ ? overdue(*hashing_) : 0);
+  }
   /// Whether there are so many that further entries should wait.
   bool is_far_behind() const {
     constexpr std::uint64_t max_overdue_parts = 256;
@@ -157,12 +164,6 @@ class replicated_state {
     std::optional<stable_hasher> hasher;
   };
 
-  std::uint64_t overdue_bytes() const {
-    const auto overdue = [](const auto& work) {
-      return work.due_offset - std::min(work.offset, work.due_offset);
-    };
-    return std::max(has_parts_left() ? overdue(*pending_) : 0, hashing_ ? overdue(*hashing_) : 0);
-  }
   void finish_load();
   void set_last_snapshot(log_index index, const raft::snapshot_data_ptr& data, std::uint64_t later_bytes);
 

@@ -119,8 +119,9 @@ struct progress_request {
 };
 
 struct progress_report {
-  log_index applied{};              ///< it stands still while the sender's snapshot is behind
-  std::uint64_t snapshot_bytes = 0; ///< what the snapshot or checksum in progress has read; 0: there is none
+  log_index applied{}; ///< it stands still while the sender's snapshot is behind
+  /// What the snapshot or checksum in progress had read when it last excused the sender; 0: there is none.
+  std::uint64_t snapshot_bytes = 0;
   TROUPE_CODED_FIELDS("progress_report", 15, applied, snapshot_bytes);
 };
 

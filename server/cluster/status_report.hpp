@@ -82,12 +82,14 @@ struct status_report {
   encoding::added<13, bool> is_reloading = {};
   encoding::added<14, bool> is_catching_up = {};
   encoding::added<15, bool> is_too_slow = {}; ///< see `progress_request`
+  /// The most `memory` since its start. That includes an estimate for a snapshot that it has failed to load.
+  encoding::added<16, std::uint64_t> peak_memory = {};
   TROUPE_CODED_FIELDS("status_report", 5, client_port, sentinel_port, http_port, term, applied, clients,
                       memory, commands, latency_p50, latency_p99, stored, is_loading, client_host,
                       is_snapshotting, memory_limit, disk_available, topology, heard_peers, disk_capacity,
                       disk_index, is_memory_exhausted, heard_shards, data_capacity, is_draining,
                       has_invalid_snapshot, obstacle, slow_term, is_halted, is_reloading, is_catching_up,
-                      is_too_slow);
+                      is_too_slow, peak_memory);
 };
 
 /// Asks a peer to record its part of a cluster-wide trace.

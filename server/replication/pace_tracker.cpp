@@ -45,7 +45,7 @@ void pace_tracker::on_report(replica_id from, const cluster::progress_report& re
     return;
   auto& node = found->second;
   if (report.snapshot_bytes != 0 && report.snapshot_bytes != node.report.snapshot_bytes)
-    node.snapshot_advances_until = now + max_wait_;
+    node.excused_until = now + max_wait_;
   node.report = report;
   node.unanswered_since = never;
 }
@@ -91,7 +91,7 @@ void pace_tracker::update(instant now) {
   find_slowest(now);
 }
 
-/// Nobody is to blame while most members are behind, nor is a member that writes a snapshot.
+/// Nobody is to blame while most members are behind, nor is a member that its snapshot excuses.
 void pace_tracker::charge_debts(instant now) {
   const auto elapsed = now - std::exchange(charged_at_, now);
   const auto behind = std::ranges::count_if(members_, [](const auto& known) {
@@ -99,7 +99,7 @@ void pace_tracker::charge_debts(instant now) {
   });
   for (auto& [id, node] : members_) {
     const bool is_to_blame = node.is_behind && 2 * behind < std::ssize(members_) &&
-                             node.standing == standing::pacing && now >= node.snapshot_advances_until;
+                             node.standing == standing::pacing && now >= node.excused_until;
     // A long step of this node says nothing about the others.
     node.debt = is_to_blame ? node.debt + std::min(elapsed, max_wait_ / 2)
                             : std::max(node.debt - elapsed, duration(0));

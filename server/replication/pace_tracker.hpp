@@ -54,7 +54,7 @@ class pace_tracker {
     cluster::progress_report report;
     recent_minimum round_trip;
     instant unanswered_since = never;
-    instant snapshot_advances_until;
+    instant excused_until; ///< by its snapshot; see `router::flow_control::own_progress`
     duration debt{0};
     log_index progress;     ///< as of the last `update`, with the allowance for its distance
     bool is_behind = false; ///< likewise: it has not applied what the job waits for

@@ -183,7 +183,7 @@ void core::load_snapshot_chunk() {
     return on_pause_changed();
   }
   const auto index = state_.loading()->snapshot->last_index;
-  if (const auto error = state_.load_step())
+  if (const auto error = guard_.load_step())
     return context_.fail(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
   context_.update_time();
   if (state_.loading())

@@ -55,7 +55,7 @@ class flow_control {
   instant asks_until_;
   instant next_request_at_;
   std::map<replica_id, listener> listeners_;
-  log_index progress_;                       ///< the last applied index at which the snapshot was not behind
+  cluster::progress_report progress_;        ///< see `own_progress`
   log_index reported_;                       ///< to the listeners
   std::optional<duration> least_round_trip_; ///< to any peer, ever
 };

@@ -44,16 +44,26 @@ bool memory_guard::admit_chunk() {
     return false;
   const auto& [snapshot, loaded_bytes] = *state_.loading();
   const bool is_nearly_done = loaded_bytes >= snapshot->data->size() / 100 * 99; // the rest fits the reserve
-  if (loaded_bytes > 0 && !is_nearly_done && is_exhausted() && budget_.is_depleted())
+  if (loaded_bytes > 0 && !is_nearly_done && ((is_exhausted() && budget_.is_depleted()) || is_hopeless()))
     set_pause(memory_pause::halted);
   else if (context_.pause == memory_pause::halted)
     set_pause(memory_pause::none);
   return context_.pause != memory_pause::halted;
 }
 
+std::optional<std::string> memory_guard::load_step() {
+  const auto heap_bytes = context_.setup.options.gauges.heap_bytes;
+  const auto baseline = heap_bytes() - (state_.loading()->bytes == 0 ? 0 : loaded_heap_bytes_);
+  auto error = state_.load_step();
+  loaded_heap_bytes_ = heap_bytes() - baseline;
+  return error;
+}
+
 memory_pause memory_guard::choose_pause(const raft::entry& entry) {
   if (shortage_ && budget_.level() < store::memory_level::critical)
     shortage_.reset();
+  if (context_.is_catching_up && is_hopeless())
+    return memory_pause::halted;
   if (!is_exhausted())
     return memory_pause::none;
   track_shortage();
@@ -104,8 +114,23 @@ bool memory_guard::is_fragmented() {
           shortage_->used_bytes + shortage_->gap_bytes > budget_.data_capacity() / 8 * 7);
 }
 
+/// Whether the data that is still to come clearly cannot fit. The node then halts while it has most of its
+/// reserve, which Raft needs for the entries that arrive meanwhile.
+bool memory_guard::is_hopeless() const {
+  if (budget_.level() == store::memory_level::ok)
+    return false;
+  const auto held = state_.loading()
+                        ? static_cast<std::uint64_t>(std::max<std::int64_t>(loaded_heap_bytes_, 0))
+                        : data_bytes();
+  const auto all = std::max(data_bytes(), members_.peer_data_bytes());
+  return all - all / 8 > std::max(held, budget_.data_capacity()) &&
+         budget_.level_after(all - held) == store::memory_level::exhausted;
+}
+
 void memory_guard::set_pause(memory_pause next) {
   context_.pause = next;
+  if (next == memory_pause::halted)
+    members_.raise_peak(data_bytes());
   if (next == memory_pause::preparing) {
     shortage_->next_reload_at = never; // one that has not helped is not repeated
     context_.host.log(
@@ -116,22 +141,22 @@ void memory_guard::set_pause(memory_pause next) {
     next_error_line_at_ = context_.now() + std::chrono::minutes(1);
     context_.host.log(
         actors::log_level::error,
-        fmt::format(
-            "out of memory: this node is halted. It applies no entry after index {}, but still stores "
-            "them and votes. Restart it with more memory: {}",
-            state_.applied().value, describe_need()));
+        fmt::format("out of memory: this node is halted. It applies no entry after index {}, but still "
+                    "stores them and votes. Restart it with more memory: the data that it has seen needs {} "
+                    "MB. `troupe-admin status` on another node tells what all of it needs",
+                    state_.applied().value, store::memory_needed_for(data_bytes()) / 1'000'000 + 1));
   }
 }
 
-std::string memory_guard::describe_need() const {
-  if (const auto* const load = state_.loading())
-    return fmt::format("{} % of its snapshot have filled it",
-                       100 * load->bytes / load->snapshot->data->size());
-  constexpr std::uint64_t megabyte = 1'000'000;
-  const auto used = state_.keyspace().used_bytes();
-  return fmt::format("its data so far is {} MB, which needs {} MB. `troupe-admin status` on another node "
-                     "tells what all of it needs",
-                     used / megabyte, store::memory_needed_for(used) / megabyte + 1);
+/// The memory that this node's data takes. During a load, the rest of the snapshot is assumed to be like its
+/// beginning. Small keys take several times their serialized size.
+std::uint64_t memory_guard::data_bytes() const {
+  const auto* const load = state_.loading();
+  if (load == nullptr)
+    return state_.keyspace().used_bytes();
+  const auto factor =
+      std::max(1.0, static_cast<double>(loaded_heap_bytes_) / static_cast<double>(load->bytes));
+  return static_cast<std::uint64_t>(factor * static_cast<double>(load->snapshot->data->size()));
 }
 
 /// A load halts only after its first chunk.
@@ -144,8 +169,7 @@ bool memory_guard::has_abandoned_keys() const {
 bool memory_guard::should_abandon_keys() const {
   if (context_.pause != memory_pause::halted || has_abandoned_keys())
     return false;
-  const std::uint64_t own = state_.loading() ? state_.loading()->bytes : state_.keyspace().used_bytes();
-  return std::max(own, members_.peer_data_bytes()) > budget_.data_capacity();
+  return std::max(data_bytes(), members_.peer_data_bytes()) > budget_.data_capacity();
 }
 
 bool memory_guard::has_work() const {

@@ -18,7 +18,7 @@ namespace troupe::router {
 class memory_guard {
  public:
   memory_guard(context& node, state_machine& state, snapshot_scheduler& snapshots, client_service& clients,
-               const replication::timekeeper& time, const cluster_monitor& members)
+               const replication::timekeeper& time, cluster_monitor& members)
       : context_(node), state_(state), snapshots_(snapshots), clients_(clients), time_(time),
         members_(members) {}
 
@@ -26,6 +26,8 @@ class memory_guard {
   bool admit(const raft::entry& entry);
   /// Returns whether the next chunk of the snapshot that is being loaded fits. If not, the node has halted.
   bool admit_chunk();
+  /// Does `state_machine::load_step`, and measures the memory that it takes.
+  std::optional<std::string> load_step();
   /// Whether `advance` has something to do.
   bool has_work() const;
   /// Does the next step of a reload, or frees the keys of a halted node. Returns whether the state has begun
@@ -49,9 +51,10 @@ class memory_guard {
   shortage_facts examine(const raft::entry& entry, std::uint64_t growth);
   void track_shortage();
   bool is_fragmented();
+  bool is_hopeless() const;
   bool has_abandoned_keys() const;
   bool should_abandon_keys() const;
-  std::string describe_need() const;
+  std::uint64_t data_bytes() const;
   void set_pause(memory_pause next);
 
   context& context_;
@@ -59,10 +62,11 @@ class memory_guard {
   snapshot_scheduler& snapshots_;
   client_service& clients_;
   const replication::timekeeper& time_;
-  const cluster_monitor& members_;
+  cluster_monitor& members_;
   store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
   std::optional<shortage> shortage_;
-  instant next_error_line_at_; ///< limits the log
+  std::int64_t loaded_heap_bytes_ = 0; ///< what the chunks of the current snapshot have allocated
+  instant next_error_line_at_;         ///< limits the log
 };
 
 } // namespace troupe::router

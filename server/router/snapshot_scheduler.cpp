@@ -10,8 +10,9 @@ namespace troupe::router {
 
 namespace {
 
-/// What one step serializes. With small keys, that takes about half a millisecond.
+/// What one step serializes, and about how long that takes with small keys.
 constexpr std::size_t step_bytes = 16 << 10;
+constexpr duration step_time = std::chrono::microseconds(500);
 
 } // namespace
 
@@ -83,16 +84,43 @@ bool snapshot_scheduler::is_starved() const {
 }
 
 void snapshot_scheduler::hash_step() {
-  last_step_at_ = context_.now();
+  const bool was_behind = is_behind();
+  last_step_at_ = context_.read_clock();
   state_.snapshots().hash_part(step_bytes);
+  finish_step(context_.read_clock() - last_step_at_, was_behind);
 }
 
 void snapshot_scheduler::write_step() {
-  const auto started_at = last_step_at_ = context_.read_clock();
+  const bool was_behind = is_behind();
+  last_step_at_ = context_.read_clock();
   if (auto part = state_.snapshots().write_step(step_bytes))
     context_.out.snapshot_parts.push_back(std::move(*part));
+  const auto time = context_.read_clock() - last_step_at_;
   if (current_)
-    current_->work_time += context_.read_clock() - started_at;
+    current_->work_time += time;
+  finish_step(time, was_behind);
+}
+
+/// Adds what the step has gained on the writes. One that has taken much longer than usual was interrupted. A
+/// simulation has no clock for that, and counts the usual time.
+void snapshot_scheduler::finish_step(duration time, bool was_behind) {
+  const auto& options = context_.setup.options;
+  const auto work = options.gauges.clock ? std::min(time, 4 * step_time) : step_time;
+  const auto full_step =
+      static_cast<std::int64_t>(std::min(step_bytes, options.snapshots.snapshot_chunk_bytes));
+  const auto overdue_before = std::exchange(overdue_bytes_, state_.snapshots().overdue_bytes());
+  const auto gained_bytes = std::min(static_cast<std::int64_t>(overdue_before - overdue_bytes_), full_step);
+  gain_ = std::max(gain_ + work * gained_bytes / full_step, duration(0));
+  const bool has_just_fallen_behind = overdue_before == 0 && overdue_bytes_ > 0;
+  if (has_just_fallen_behind || (was_behind && !is_behind()))
+    gain_ = std::chrono::hours(1); // enough for any caller
+}
+
+bool snapshot_scheduler::take_gain(duration work) {
+  if (gain_ < work)
+    return false;
+  gain_ = {};
+  return true;
 }
 
 void snapshot_scheduler::begin_if_due() {
@@ -177,6 +205,7 @@ void snapshot_scheduler::on_failed() {
 
 void snapshot_scheduler::update_estimate() {
   last_.used_bytes = std::max<std::uint64_t>(last_.used_bytes, state_.keyspace().used_bytes());
+  members_.raise_peak(last_.used_bytes);
   disk_.set_next_snapshot_bytes(store::max_snapshot_bytes(state_.keyspace().state()));
 }
 

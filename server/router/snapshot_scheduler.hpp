@@ -25,7 +25,7 @@ class snapshot_scheduler {
   /// been applied since the last one.
   void begin();
 
-  /// Tells the disk monitor the size of the next snapshot. Call after applying entries.
+  /// Tells the monitors the size of the data, and of the next snapshot. Call after applying entries.
   void update_estimate();
 
   /// Adds the time that applying entries has taken. A restart would take as long to apply them again.
@@ -34,6 +34,10 @@ class snapshot_scheduler {
   bool is_behind() const;
   /// Whether bulk writes should wait for that. They do not once it hangs, so that they time out as others do.
   bool holds_up_writes() const;
+  /// Returns whether the snapshot or the checksum has gained on the writes by this much work, has caught up
+  /// with them, or has only just fallen behind. If so, the count starts anew. Waiting for the disk or a
+  /// processor gains nothing, nor does work that new writes cancel.
+  bool take_gain(duration work);
   /// Records whether bulk writes, on any node, currently wait for this node's progress.
   void set_paces_writes(bool paces_writes) { paces_writes_ = paces_writes; }
   /// Whether entries must wait for the snapshot or the checksum in progress. That is the last resort.
@@ -66,6 +70,7 @@ class snapshot_scheduler {
   void begin_if_due();
   void write_step();
   void hash_step();
+  void finish_step(duration time, bool was_behind);
   void on_stored();
   void on_failed();
   bool has_shrunk_since(const attempt& earlier) const;
@@ -86,6 +91,8 @@ class snapshot_scheduler {
   duration replay_time_{0};        ///< of the entries since `last_`
   std::optional<instant> due_since_;
   instant last_step_at_;
+  std::uint64_t overdue_bytes_ = 0; ///< after that step
+  duration gain_{0};                ///< see `take_gain`
   std::optional<log_index> entry_requested_after_;
   bool is_requested_ = false;
   bool paces_writes_ = false;

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 constexpr std::size_t windows_per_job = 25, writes_per_window = 16;
 /// What the slowest healthy node takes to apply a window.
 constexpr duration window_time = 160ms;
-constexpr duration max_small_wait = 3 * window_time;
+constexpr duration max_small_wait = 3 * window_time, max_large_wait = max_small_wait + 2s;
 
 class bulk_run {
  public:
@@ -25,52 +25,83 @@ class bulk_run {
   std::vector<std::string> run() {
     cluster_.run_for(4s); // the nodes forget the commit times and the slowness of earlier faults
     const auto origin = rng_.pick(cluster_.ids());
-    add_small_clients(origin);
+    const auto faulty = choose_faulty(origin);
+    add_clients(origin, faulty);
     if (obstacle_ == bulk_obstacle::snapshot)
-      prepare_snapshot();
+      begin_snapshot(rng_.pick(cluster_.ids()));
+    if (obstacle_ == bulk_obstacle::slow_snapshot)
+      begin_slow_snapshot(origin, faulty);
     send_job(origin);
+    if (obstacle_ == bulk_obstacle::slow_snapshot)
+      cluster_.set_storage_latency(faulty, 0ms);
     for (const auto node : cluster_.ids())
       cluster_.set_apply_rate(node, 0);
     return std::move(violations_);
   }
 
  private:
-  struct small_client {
+  struct other_client {
     replica_id node;
     client_id socket;
     std::string request;
+    duration max_wait = max_small_wait;
     instant sent_at = never;
   };
 
-  /// The origin is the fastest node, so the others would get a backlog.
-  void add_small_clients(replica_id origin) {
+  replica_id choose_faulty(replica_id origin) {
     auto followers = cluster_.ids();
     std::erase(followers, origin);
     std::erase(followers, cluster_.elect());
-    const auto slow = obstacle_ == bulk_obstacle::slow_follower ? rng_.pick(followers) : no_replica;
+    const bool has_fault =
+        obstacle_ == bulk_obstacle::slow_follower || obstacle_ == bulk_obstacle::slow_snapshot;
+    return has_fault ? rng_.pick(followers) : no_replica;
+  }
+
+  /// The origin is the fastest node, so the others would get a backlog.
+  void add_clients(replica_id origin, replica_id faulty) {
+    const auto slow = obstacle_ == bulk_obstacle::slow_follower ? faulty : no_replica;
     const auto least_rate = static_cast<double>(window()) / in_seconds(window_time);
     for (const auto node : cluster_.ids()) {
       const auto factor = node == slow ? 0.1 : node == origin ? 1.6 : rng_.bernoulli(0.5) ? 1 : 1.3;
       cluster_.set_apply_rate(node, static_cast<std::uint64_t>(least_rate * factor));
-      if (node != slow)
+      if (node != faulty)
         for (const auto* const name : {"GET", "DEL"})
-          clients_.push_back({node, sockets_.connect(node), wire::encode(command{name, "bulk:small"})});
+          add_client(node, wire::encode(command{name, "bulk:small"}));
     }
+    if (obstacle_ != bulk_obstacle::snapshot) // it would wait for a healthy node's snapshot, like the job
+      add_client(origin, deletion(cluster_.settings().write_window.allowance), max_large_wait);
   }
 
-  void prepare_snapshot() {
-    constexpr std::size_t keys = 100;
+  void add_client(replica_id node, std::string request, duration max_wait = max_small_wait) {
+    clients_.push_back({node, sockets_.connect(node), std::move(request), max_wait});
+  }
+
+  void store_keys(std::size_t count) {
     cluster_.execute({"CONFIG", "SET", "maxmemory", "0"});
-    for (std::size_t key = 0; key < keys; ++key)
+    for (std::size_t key = 0; key < count; ++key)
       cluster_.execute({"SETRANGE", fmt::format("bulk:{}", key), "8000", "x"});
-    cluster_.execute({"BGSAVE"}, rng_.pick(cluster_.ids()));
+  }
+
+  void begin_snapshot(replica_id node) {
+    store_keys(100);
+    cluster_.execute({"BGSAVE"}, node);
+  }
+
+  /// The last writes are within their allowance, but allocate so much that all of the snapshot is due.
+  void begin_slow_snapshot(replica_id origin, replica_id node) {
+    store_keys(30);
+    cluster_.run_for(1s);
+    cluster_.set_storage_latency(node, 200ms);
+    cluster_.execute({"BGSAVE"}, node);
+    for (int key = 0; key < 4; ++key)
+      cluster_.execute({"SETRANGE", fmt::format("bulk:new:{}", key), "16000", "x"}, origin);
   }
 
   /// A deletion is never refused. The keys are short, because a trace would truncate long ones.
-  std::string next_write() const {
+  static std::string deletion(std::size_t bytes) {
     constexpr std::size_t key_bytes = 450;
-    const std::string key(std::min(key_bytes, window() / writes_per_window), 'x');
-    std::vector<std::string_view> words(1 + window() / writes_per_window / key.size(), key);
+    const std::string key(std::min(key_bytes, bytes), 'x');
+    std::vector<std::string_view> words(1 + bytes / key.size(), key);
     words.front() = "DEL";
     return wire::encode(command(words));
   }
@@ -79,7 +110,7 @@ class bulk_run {
     const auto job = sockets_.connect(origin);
     std::size_t pending = 0;
     for (std::size_t n = 0; n < windows_per_job * writes_per_window; ++n, ++pending) {
-      sockets_.send(job, next_write());
+      sockets_.send(job, deletion(window() / writes_per_window));
       if (obstacle_ == bulk_obstacle::snapshot && n < 4 * writes_per_window) {
         sockets_.send(job, wire::encode(command{"SETRANGE", "bulk:new", "16000", "x"}) +
                                wire::encode(command{"DEL", "bulk:new"}));
@@ -88,7 +119,7 @@ class bulk_run {
     }
     const auto limit = obstacle_ == bulk_obstacle::snapshot ? 60s : 2s + 2 * windows_per_job * window_time;
     for (const auto deadline = cluster_.now() + limit; pending > 0 && violations_.empty();) {
-      poll_small_clients();
+      poll_other_clients();
       cluster_.run_for(20ms);
       const auto replies = sockets_.receive(job);
       pending -= static_cast<std::size_t>(std::ranges::count(replies, '\n'));
@@ -102,12 +133,12 @@ class bulk_run {
     }
   }
 
-  void poll_small_clients() {
+  void poll_other_clients() {
     for (auto& client : clients_) {
       if (client.sent_at == never || !sockets_.receive(client.socket).empty()) {
         sockets_.send(client.socket, client.request);
         client.sent_at = cluster_.now();
-      } else if (cluster_.now() > client.sent_at + max_small_wait && violations_.empty()) {
+      } else if (cluster_.now() > client.sent_at + client.max_wait && violations_.empty()) {
         violations_.push_back(fmt::format("no client waits for a bulk job: one on {} has waited for {:.2f} s",
                                           to_string(client.node),
                                           in_seconds(cluster_.now() - client.sent_at)));
@@ -121,7 +152,7 @@ class bulk_run {
   bulk_obstacle obstacle_;
   random_source& rng_;
   virtual_sockets& sockets_ = cluster_.sockets();
-  std::vector<small_client> clients_;
+  std::vector<other_client> clients_;
   std::vector<std::string> violations_;
 };
 

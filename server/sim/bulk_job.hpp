@@ -9,13 +9,16 @@ enum class bulk_obstacle {
   none,
   slow_follower, ///< it is ten times slower than the others, so the job must not wait for it
   snapshot,      ///< the job allocates far more than it sends, and a node's snapshot falls behind
+  slow_snapshot, ///< a follower's disk is so slow that small writes alone keep its snapshot behind
 };
 
 /// Sends a long pipeline through a random node of a healthy cluster, and checks that small requests on all
-/// nodes are answered within a bound meanwhile, and that no write fails. Returns the violations.
+/// nodes are answered within a bound meanwhile, and that no write fails. A client above the allowance may
+/// wait two seconds longer. Returns the violations.
 ///
 /// The job is as long as 25 windows, so it is cheap only with a lowered `server_settings::write_window`. The
-/// obstacle `snapshot` needs small parts and a slow disk to arise; otherwise it is like `none`.
+/// obstacles with a snapshot need small parts to arise, and `snapshot` needs slow disks; otherwise they are
+/// like `none`.
 std::vector<std::string> check_bulk_job(server_cluster& cluster, bulk_obstacle obstacle, random_source& rng);
 
 /// Checks that the windows of all nodes become empty, once no client writes. Returns the violations.

@@ -76,11 +76,11 @@ std::string describe_condition(const cluster_status& status, const cluster_statu
   auto text = with_remedy(member.name, member.condition);
   if (member.condition != cluster::member_condition::halted)
     return text;
-  std::uint64_t data = 0;
+  std::uint64_t data = 0; // the member replays its log, so it must also hold data that has since been deleted
   for (const auto& node : status.members)
-    data = std::max(data, node.last_report.memory);
+    data = std::max({data, node.last_report.memory, node.last_report.peak_memory.value});
   constexpr std::uint64_t megabyte = 1'000'000;
-  return fmt::format("{}. It has {} MB, and {} MB of data need {} MB", text,
+  return fmt::format("{}. It has {} MB, and {} MB of data need {} MB at their peak", text,
                      member.last_report.memory_limit / megabyte, data / megabyte,
                      store::memory_needed_for(data) / megabyte + 1);
 }

@@ -39,7 +39,6 @@ cluster_monitor::cluster_monitor(const context& node) : context_(node) {
 // ---- status
 
 resp::node_status cluster_monitor::status() {
-  peak_memory_ = std::max<std::uint64_t>(peak_memory_, context_.state.keyspace().used_bytes());
   auto current = current_status();
   has_been_ready_ = has_been_ready_ || resp::unready_reason(current.cluster).empty();
   const auto is_online_leader = [](const auto& node) { return node.is_leader && node.condition.is_up(); };
@@ -171,7 +170,7 @@ resp::node_stats cluster_monitor::node_stats() const {
   if (const auto backup = settings.values().find(store::last_backup_setting);
       backup != settings.values().end())
     stats.last_backup_time = store::parse_integer(backup->second).value_or(0);
-  stats.peak_memory = std::max(peak_memory_, stats.used_memory);
+  stats.peak_memory = std::max(local_report_.peak_memory.value, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)
     context_.setup.hooks.read_process_stats(stats);
   return stats;

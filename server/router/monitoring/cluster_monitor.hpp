@@ -54,6 +54,10 @@ class cluster_monitor {
   bool is_peer_snapshotting() const;
   /// The largest `used_memory` of a reachable peer.
   std::uint64_t peer_data_bytes() const;
+  /// Records a size of the data, in bytes, that this node has held or has tried to load.
+  void raise_peak(std::uint64_t bytes) {
+    local_report_.peak_memory.value = std::max(local_report_.peak_memory.value, bytes);
+  }
   void on_leader_changed();
   /// The error for a write that adds data, if the exhausted memory of a member stops all growth.
   std::optional<std::string> exhausted_memory_error() const;
@@ -136,7 +140,6 @@ class cluster_monitor {
   instant slow_term_ends_at_;
   replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
   histogram sync_latency_;
-  std::uint64_t peak_memory_ = 0;
   resp::save_stats saves_;
   std::optional<instant> leader_link_up_at_; ///< the latest status in which that link was up
 };

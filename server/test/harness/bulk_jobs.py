@@ -1,6 +1,7 @@
 """Bulk jobs, and the small clients beside them. Used by test_flow_control.py and by `server/scripts/bench bulk`."""
 import contextlib
 import random
+import socket
 import subprocess
 import sys
 import threading
@@ -38,6 +39,16 @@ def scripts(count):
 
 def publications(count):
     return (command("PUBLISH", "news", b"%0100d" % n) for n in range(count))
+
+
+def pipe(cluster, node, commands):
+    """Returns a thread that sends the commands while it reads their replies, as redis-cli --pipe does. It fails on an error."""
+    def send_and_read():
+        with socket.create_connection((node.host, node.port), 120) as link, link.makefile("rb") as replies:
+            cluster.in_background(link.sendall, b"".join(commands))
+            for _ in commands:
+                assert (reply := replies.readline()).startswith((b"+", b":")), reply
+    return cluster.in_background(send_and_read)
 
 
 class Job:

@@ -178,7 +178,7 @@ def test_loading(cluster, role):
     node.kill()
     node.start()
     cluster.wait("the load", lambda: node.output().count("listening for clients") == 2)
-    with crawling(cluster, node):
+    with crawling(node):
         await_condition(cluster, others[0], node, "loading")
         expect_service(cluster, others, listeners)
         expect_refusal(node, "LOADING")
@@ -192,7 +192,7 @@ def test_reloading(cluster, role):
     data = PackedHashes(cluster, others[0])
     own, *listeners = listen(cluster, [node, *others])
     data.shrink_at_random(until=lambda: RELOAD in node.output())
-    with crawling(cluster, node):
+    with crawling(node):
         await_condition(cluster, others[0], node, "reloading")
         expect_service(cluster, others, listeners)
         expect_refusal(node, "LOADING")

@@ -13,12 +13,13 @@ import time
 import pytest
 import redis
 
-from bulk_jobs import Job, SmallClient, reader_and_writer_on, running, sessions
+from bulk_jobs import Job, SmallClient, pipe, reader_and_writer_on, running, sessions
 from client import Refusal, command
 from cluster import ROOT
 from node import Process
 from test_links import MB, MBIT, slow_all, start_behind_relay, without_election, write_from_sixty_clients
 from test_reload import MIB, limit
+from troubles.faults import SlowDisk, throttled
 
 REQUEST_TIMEOUT = 5  # the default, in seconds
 
@@ -27,20 +28,9 @@ def start(cluster, *arguments, sync_ms=0):
     """Returns three nodes, of which the first leads. Each sync takes that much longer."""
     group = cluster.add_group("a", *arguments)
     for node in group if sync_ms else []:
-        node.wrapper = ["strace", "-Dfqo", os.devnull, "--seccomp-bpf", "--trace=fsync,fdatasync",
-                        f"--inject=fsync,fdatasync:delay_exit={sync_ms * 1000}"]
+        SlowDisk(node).set(sync_ms)
     cluster.make_leader(cluster.start(group)[0])
     return group
-
-
-def pipe(cluster, node, commands):
-    """Returns a thread that sends the commands while it reads their replies, as redis-cli --pipe does. It fails on an error."""
-    def send_and_read():
-        with socket.create_connection((node.host, node.port), 120) as link, link.makefile("rb") as replies:
-            cluster.in_background(link.sendall, b"".join(commands))
-            for _ in commands:
-                assert (reply := replies.readline()).startswith((b"+", b":")), reply
-    return cluster.in_background(send_and_read)
 
 
 def longest_gap(counts):
@@ -190,21 +180,6 @@ def test_slow_disks_on_a_busy_host_cause_no_election(cluster):
             job.join()
 
 
-@contextlib.contextmanager
-def ten_times_slower(cluster, node):
-    has_ended = threading.Event()
-
-    def throttle():
-        while not has_ended.wait(0.005):
-            node.pause()
-            time.sleep(0.045)
-            node.resume()
-    thread = cluster.in_background(throttle)
-    yield
-    has_ended.set()
-    thread.join()
-
-
 @pytest.mark.large
 @pytest.mark.alone
 @pytest.mark.parametrize("fault", ["paused", "killed", "loading", "slow", "distant"])
@@ -230,7 +205,7 @@ def test_a_faulty_follower_neither_stops_a_job_nor_delays_other_clients(cluster,
             proxy.arguments[1] = 200
             proxy.start()
         elif fault == "slow":
-            stack.enter_context(ten_times_slower(cluster, faulty))
+            stack.enter_context(throttled(faulty, 0.005, 0.045))
         else:
             faulty.pause() if fault == "paused" else faulty.kill()
         if fault == "loading":

@@ -1,12 +1,11 @@
 """Nodes that run out of memory while they apply committed entries (server/docs/design/exhaustion.md)."""
-import contextlib
-import threading
 import time
 
 import pytest
 
 from client import Refusal, bulks, command
 from survival import limits
+from troubles.faults import SlowDisk, throttled
 
 MIB = 1 << 20
 RELOAD = "reloading the data"
@@ -39,7 +38,9 @@ class Fragmenter:
 
     def __init__(self, leader):
         self.leader, self.target = leader, 0.98 * leader.number("maxmemory")
-        self.keys = fill(leader, "small", 1700, self.target)
+        for _ in range(3):  # so that a snapshot exceeds a log segment, and the disk space that a node holds in reserve
+            leader.call("APPEND", "incompressible", leader.cluster.random.randbytes(10 * MIB))
+        self.keys = 1 + fill(leader, "small", 1700, self.target)
         for node in leader.group:
             node.call("SAVE")
 
@@ -90,36 +91,24 @@ class PackedHashes:
             assert node.call("HLEN", f"{key:08}") == self.FIELDS - self.passes * self.FIELDS_PER_PASS
 
 
-@contextlib.contextmanager
-def crawling(cluster, node):
+def crawling(node):
     """Lets the node run for a fiftieth of the time, so that a short condition lasts."""
-    has_ended = threading.Event()
-
-    def throttle():
-        while not has_ended.wait(0.004):
-            node.pause()
-            time.sleep(0.2)
-            node.resume()
-    thread = cluster.in_background(throttle)
-    try:
-        yield
-    finally:
-        has_ended.set()
-        thread.join()
+    return throttled(node, 0.004, 0.2)
 
 
-def leave_fragmenting_log(cluster, kind, programs=None):
+def leave_fragmenting_log(cluster, kind):
     [node] = cluster.add_group("a", "--retention=0", numbers=[1])
     limit(cluster, node, kind, 2048 * MIB)
-    node.programs = programs or cluster.programs
+    disk = SlowDisk(node)
     cluster.start([node])
     cluster.wait("the default of maxmemory", lambda: node.number("maxmemory"))
-    for _ in range(3):  # so that a snapshot exceeds the disk space that a node holds in reserve
-        node.call("APPEND", "incompressible", cluster.random.randbytes(10 * MIB))
     data = Fragmenter(node)
+    # On a slow machine, a snapshot becomes due meanwhile, and would leave nothing to replay. Only the log's files fit now.
+    disk.set(max_file_bytes=20 * MIB)
     data.replace_values()
     node.stop()
-    return node, data.keys + 1
+    disk.set()
+    return node, data.keys
 
 
 @pytest.mark.parametrize("kind", ["ulimit", pytest.param("cgroup", marks=pytest.mark.large)])
@@ -158,13 +147,16 @@ def test_a_reload_waits_for_room_on_the_disk(cluster):
 def test_a_node_reloads_without_a_leader(cluster):
     leader, other, alone = group = cluster.add_group("a")
     limit(cluster, alone, "ulimit", 2048 * MIB)
+    disk = SlowDisk(alone)
     cluster.start(group)
     cluster.make_leader(leader)
     cluster.wait("the default of maxmemory", lambda: 0 < leader.number("maxmemory") < 2048 * MIB)
     data = Fragmenter(leader)
+    disk.set(max_file_bytes=20 * MIB)
     data.replace_values()
     assert alone.call("DBSIZE") == data.keys
     alone.stop()
+    disk.set()
     leader.pause()
     other.kill()
     alone.start()
@@ -267,7 +259,7 @@ def test_a_paused_follower_catches_up_and_keeps_its_clients(cluster, kind):
         leader.call("RPUSH", "jobs", "job")
         follower.resume()
         cluster.wait("the reload", lambda: RELOAD in follower.output())
-        with crawling(cluster, follower):
+        with crawling(follower):
             for _ in range(20):
                 assert leader.call("SET", "other seat", "taken") == b"OK"
                 time.sleep(0.05)

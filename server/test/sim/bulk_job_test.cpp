@@ -59,7 +59,8 @@ struct paced_cluster : server_fixture {
 } // namespace
 
 TEST_CASE("bulk job: small requests are answered promptly, whatever slows the job") {
-  for (const auto obstacle : {bulk_obstacle::none, bulk_obstacle::slow_follower, bulk_obstacle::snapshot})
+  for (const auto obstacle : {bulk_obstacle::none, bulk_obstacle::slow_follower, bulk_obstacle::snapshot,
+                              bulk_obstacle::slow_snapshot})
     for (std::uint64_t seed = 1; seed <= 3; ++seed) {
       INFO("obstacle ", static_cast<int>(obstacle), ", seed ", seed);
       server_fixture cluster({.seed = seed,
@@ -70,6 +71,35 @@ TEST_CASE("bulk job: small requests are answered promptly, whatever slows the jo
       random_source rng(seed, 0);
       CHECK(fmt::to_string(fmt::join(testkit::chaos::check_bulk_job(cluster, obstacle, rng), "; ")) == "");
     }
+}
+
+TEST_CASE("bulk job: the queue of one node's job does not inflate the window of another") {
+  server_fixture cluster(
+      {.server = {.snapshot_after_bytes = 64 << 20, .write_window = {1'000, 16'000, 8 << 20}}});
+  const auto leader = cluster.elect(), follower = cluster.followers().front();
+  const auto longest_small_wait = [&](duration time) {
+    duration longest{0};
+    for (const auto end = cluster.now() + time; cluster.now() < end; cluster.run_for(150ms)) {
+      const auto sent_at = cluster.now();
+      REQUIRE(cluster.call(follower, "DEL small") == ":0\r\n");
+      longest = std::max(longest, cluster.now() - sent_at);
+    }
+    return in_seconds(longest);
+  };
+  const auto send_job = [&](replica_id node, int megabytes) {
+    const auto job = cluster.connect(node);
+    for (int n = 0; n < 100 * megabytes; ++n)
+      cluster.send(job, "DEL " + std::string(10'000, 'x') + "\r\n");
+  };
+  cluster.run_for(3s);
+  cluster.call(leader, "DEL small");
+  longest_small_wait(1s);
+  for (const auto node : cluster.ids())
+    cluster.set_apply_rate(node, 1'000'000);
+  send_job(leader, 10);
+  const auto beside_one_job = longest_small_wait(8s);
+  send_job(follower, 4);
+  CHECK(longest_small_wait(3s) < 3 * beside_one_job);
 }
 
 TEST_CASE_FIXTURE(paced_cluster, "bulk job: INFO names the node that sets the pace") {
