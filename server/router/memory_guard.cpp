@@ -169,7 +169,10 @@ bool memory_guard::has_abandoned_keys() const {
 bool memory_guard::should_abandon_keys() const {
   if (context_.pause != memory_pause::halted || has_abandoned_keys())
     return false;
-  return std::max(data_bytes(), members_.peer_data_bytes()) > budget_.data_capacity();
+  const auto data = std::max(data_bytes(), members_.peer_data_bytes()), capacity = budget_.data_capacity();
+  // A small node is full before it reaches its capacity. While it catches up, no client holds the memory.
+  return data > capacity ||
+         (context_.is_catching_up && data > capacity / 2 && budget_.large_gap_bytes() == 0);
 }
 
 bool memory_guard::has_work() const {

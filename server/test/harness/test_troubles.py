@@ -159,6 +159,25 @@ def test_a_halted_node_frees_keys_that_are_small_in_its_snapshot(cluster):
     follow_advice(cluster, node, leader)
 
 
+@pytest.mark.large
+@pytest.mark.parametrize("source", ["log", "snapshot"])
+def test_a_very_small_node_halts_beside_writes_and_stays_up(cluster, source):
+    leader, _, node = start(cluster)[0]
+    store_random_values(leader, 4000)
+    fill(leader, "key", 7000, 250 * MB)
+    cluster.wait("the data", lambda: node.call("DBSIZE"))
+    if source == "snapshot":
+        save(cluster, [node])
+    with running(cluster, [SmallClient(leader, "SET", "key", cluster.random.randbytes(100_000))]):
+        for megabytes in range(130, 250, 15):
+            node.kill()
+            store_random_values(leader, 500)
+            limit(cluster, node, "ulimit", megabytes * MB)
+            node.start()
+            await_condition(cluster, leader, node, "halted")
+            store_random_values(leader, 1500)
+
+
 @pytest.mark.parametrize("history", ["save flush forget", "grow flush", pytest.param("save grow", marks=pytest.mark.large)])
 def test_the_memory_that_status_names_is_enough_for_a_halted_node(cluster, history):
     leader, other, node = start(cluster)[0]
