@@ -97,9 +97,10 @@ TEST_CASE("bulk job: the queue of one node's job does not inflate the window of 
   for (const auto node : cluster.ids())
     cluster.set_apply_rate(node, 1'000'000);
   send_job(leader, 10);
-  const auto beside_one_job = longest_small_wait(8s);
+  constexpr double window_seconds = 0.1; // a commit of a millisecond gives a window of less than 100 KB
+  CHECK(longest_small_wait(8s) < 2 * window_seconds);
   send_job(follower, 4);
-  CHECK(longest_small_wait(3s) < 3 * beside_one_job);
+  CHECK(longest_small_wait(3s) < 3 * window_seconds);
 }
 
 TEST_CASE_FIXTURE(paced_cluster, "bulk job: INFO names the node that sets the pace") {
