@@ -1,6 +1,7 @@
 cmake_minimum_required(VERSION 3.22)
-project(troupe VERSION 0.7.0 LANGUAGES CXX
+project(troupe VERSION 0.8.0 LANGUAGES CXX
         DESCRIPTION "A Raft-replicated key-value store built on CAF actors")
+set(troupe_version ${PROJECT_VERSION}-dev) # what the programs report; a release has no suffix
 
 option(TROUPE_BUILD_SERVER "Build server/ (needs Lua, OpenSSL, LibLZF, jemalloc and spdlog)" ON)
 option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})

@@ -3,7 +3,6 @@ troupe_library(troupe_protocol INSTALL
   SOURCES
     base64.cpp
     command.cpp
-    host_port.cpp
     validation.cpp
     stable_hasher.cpp
     raft/backlog_detector.cpp

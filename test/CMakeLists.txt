@@ -21,7 +21,7 @@ troupe_library(troupe_test_property UNOPTIMIZED
 # Raft cores on a simulated network.
 troupe_library(troupe_test_fixtures
   SOURCES support/core_cluster.cpp support/core_fixture.cpp
-  PUBLIC troupe_testkit troupe_log_reader troupe_test_support)
+  PUBLIC troupe_testkit troupe_test_support)
 target_compile_options(troupe_test_fixtures PRIVATE $<$<CONFIG:Release>:-O1>)
 
 # The Raft core, each actor in isolation, the disk log, and the course's protocol and simulator.

@@ -3,7 +3,6 @@ troupe_library(troupe_disk INSTALL
   SOURCES
     background_storage.cpp
     disk_log.cpp
-    durable_paths.cpp
     memory_storage.cpp
     posix_file_system.cpp
     record.cpp
@@ -13,8 +12,3 @@ troupe_library(troupe_disk INSTALL
     snapshot_file.cpp
   PUBLIC troupe_protocol troupe_trace_recorder
   PRIVATE ${ISAL_LIBRARY} ${ZSTD_LIBRARY})
-
-# Reads the retained history of a log, and what is left of a damaged one. A running node does neither.
-troupe_library(troupe_log_reader INSTALL
-  SOURCES log_history.cpp salvage.cpp
-  PUBLIC troupe_disk)

@@ -123,6 +123,17 @@ std::string snapshot_file::read_some(std::uint64_t offset, std::size_t max_bytes
   return data;
 }
 
+std::string snapshot_file::read_beginning(file_system& files, const std::string& name) {
+  snapshot_file data;
+  data.file_ = files.open(name);
+  data.blocks_.push_back({0, snapshot_file_header().size()});
+  try {
+    return data.read_some(0, max_block_data_bytes);
+  } catch (const log_damaged&) {
+    return {};
+  }
+}
+
 // ---- writing
 
 void snapshot_file::publish(const raft::snapshot& header) const {

@@ -19,6 +19,9 @@ class snapshot_file final : public raft::snapshot_data {
   /// Reads the whole file once, to verify its checksums. Returns null if it is corrupt.
   /// @throws disk_error if it cannot be read
   static raft::snapshot_ptr open(file_system& files, const std::string& name);
+  /// Returns the data of the first block, without reading the others. Empty if that block is corrupt.
+  /// @throws disk_error if it cannot be read
+  static std::string read_beginning(file_system& files, const std::string& name);
 
   std::uint64_t size() const override { return size_; }
   std::uint64_t stored_size() const override { return end_; }

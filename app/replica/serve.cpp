@@ -98,9 +98,8 @@ void claim_directory(const std::string& path) {
   if (disk::file_exists(files, key_value_marker::type_name))
     return;
   if (disk::file_exists(files, disk::identity_name))
-    throw disk::disk_error(path +
-                           ": was written by troupe-server, or by troupe-replica 0.2.0 or older: use that "
-                           "program, or an empty directory");
+    throw disk::disk_error(path + ": was written by troupe-server: use that "
+                                  "program, or an empty directory");
   disk::write_metadata(files, key_value_marker{});
 }
 

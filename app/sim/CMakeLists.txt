@@ -33,6 +33,7 @@ troupe_library(troupe_play_server UNOPTIMIZED
 troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES
     commands/chaos.cpp
+    commands/chaos_session.cpp
     commands/diagnose.cpp
     commands/process_session.cpp
     commands/runner.cpp

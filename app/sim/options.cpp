@@ -165,8 +165,7 @@ void set_chaos_options(options& opts, double seconds, const std::vector<std::str
   }
   const auto& names = course::chaos_fault_names;
   for (const auto& name : faults) {
-    // Release 0.4.0 spells `crash` as `restart`.
-    const auto found = std::ranges::find(names, name == "restart" ? std::string("crash") : name);
+    const auto found = std::ranges::find(names, name);
     if (found == names.end())
       throw usage_error(fmt::format("unknown fault kind {}; with --replica, expected one of: {}", quote(name),
                                     fmt::join(names, ", ")));

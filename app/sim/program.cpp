@@ -17,7 +17,7 @@ int run_simulator(int argc, char** argv) {
         "troupe-sim");
     int status = all_passed;
     add_diagnose_command(app, status);
-    add_chaos_command(app, status, nullptr);
+    add_chaos_command(app, status);
     add_drill_command(app, status);
     add_play_command(app);
     const auto options = parse_options(app, argc, argv);

@@ -1,12 +1,12 @@
 // Bundles each page into a single HTML file, or bundles and runs the tests.
-//   node build.mjs pages FOLDER     writes viewer.html, with a placeholder for the trace, play.html and live.html
-//   node build.mjs test [PATTERN]   runs test/*.test.ts
-//   node build.mjs run FILE ...     runs test/FILE
+//   node build.mjs page FOLDER FILE   bundles the sources in FOLDER
+//   node build.mjs test FILE...       runs these tests
+//   node build.mjs run FILE ...       runs a script with its arguments
 
 import { build } from "esbuild";
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = dirname(fileURLToPath(import.meta.url));
@@ -45,12 +45,12 @@ async function page(folder, path) {
   writeFileSync(path, text.replaceAll(/[^\x00-\x7f]/gu, (c) => `&#x${c.codePointAt(0).toString(16)};`));
 }
 
-/** Bundles test/NAME for Node.js and returns the output path. */
+/** Bundles a file for Node.js and returns the output path. */
 async function compile(name) {
   const out = join("node_modules", ".tests");
   mkdirSync(out, { recursive: true });
-  const { text } = await bundle(join("test", name), { platform: "node", format: "esm", minify: false, packages: "external" });
-  const file = join(out, name.replace(/\.ts$/, ".mjs"));
+  const { text } = await bundle(name, { platform: "node", format: "esm", minify: false, packages: "external" });
+  const file = join(out, basename(name).replace(/\.ts$/, ".mjs"));
   writeFileSync(file, text);
   return file;
 }
@@ -59,18 +59,14 @@ function node(...args) {
   process.exitCode = spawnSync(process.execPath, args, { stdio: "inherit" }).status ?? 1;
 }
 
-async function test(pattern = "") {
-  const names = readdirSync("test").filter((n) => n.endsWith(".test.ts") && n.includes(pattern));
+async function test(names) {
   const files = [];
   for (const name of names) files.push(await compile(name));
   node("--test", "--test-reporter=spec", ...files);
 }
 
 const [command, ...rest] = process.argv.slice(2);
-if (command === "pages") {
-  await page("src", join(rest[0], "viewer.html"));
-  await page("src/live", join(rest[0], "live.html"));
-  await page("src/play", join(rest[0], "play.html"));
-} else if (command === "test") await test(rest[0]);
+if (command === "page") await page(rest[0], rest[1]);
+else if (command === "test") await test(rest);
 else if (command === "run") node(await compile(rest[0]), ...rest.slice(1));
-else throw new Error("expected a command: pages, test or run");
+else throw new Error("expected a command: page, test or run");

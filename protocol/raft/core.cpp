@@ -55,7 +55,7 @@ core::core(replica_id self, configuration initial, const options& opts, instant 
   stored_ = log_.last_index();
   // A leader's lease may rely on a response sent just before the restart. This cannot apply on the first
   // start. Drill: pitfall-02-stickiness-after-restart.
-  leader_lease_until_ = hard_state_.term > term_number{} ? now + opts.election_timeout_min : now;
+  sticks_until_ = hard_state_.term > term_number{} ? now + opts.election_timeout_min : now;
   // Promises are not stored, so assume one from just before the restart.
   promised_until_ = can_self_elect() ? now : now + opts.promise_time;
   election_deadline_ =

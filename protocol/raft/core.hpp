@@ -166,7 +166,7 @@ class core {
   const leader* as_leader() const { return std::get_if<leader>(&role_); }
   const std::optional<incoming_snapshot>& snapshot_in_transit() const { return incoming_snapshot_; }
   /// When the leader's latest message arrived. Meaningless while no leader is known.
-  instant last_leader_contact() const { return leader_lease_until_ - options_.election_timeout_min; }
+  instant last_leader_contact() const { return sticks_until_ - options_.election_timeout_min; }
   /// When the read lease expires. In the past if there is no lease.
   instant lease_until() const;
   instant next_deadline() const;
@@ -212,7 +212,7 @@ class core {
   void on_message(replica_id from, pre_vote_reply& message);
   void on_message(replica_id from, vote_request& message);
   void on_message(replica_id from, vote_reply& message);
-  bool in_leader_lease() const;
+  bool sticks_to_leader() const;
   bool can_self_elect() const;
   replica_id recent_leader() const;
   void start_pre_vote();
@@ -343,7 +343,7 @@ class core {
   std::optional<incoming_snapshot> incoming_snapshot_;
   instant election_deadline_; ///< never: the timer starts when the vote is stored
   /// Leader stickiness: this replica grants no votes before this time (thesis 4.2.3 and 6.4.1).
-  instant leader_lease_until_;
+  instant sticks_until_;
   /// The end of the latest `lease_promise`. Unlike stickiness, it also holds after a closed connection.
   instant promised_until_;
   message_id latest_leader_message_; ///< detects duplicated and reordered messages

@@ -9,12 +9,12 @@ namespace troupe::raft {
 /// Leader stickiness: a replica with recent leader contact grants no votes. Otherwise a replica returning
 /// from a partition could depose the leader, and a new leader could accept writes while the old one still
 /// serves reads from its lease. Drills: thesis-4-2-3-disruptive-replica and thesis-6-4-1-lease.
-bool core::in_leader_lease() const {
+bool core::sticks_to_leader() const {
   if (now_ < promised_until_)
     return true;
   if (const auto* state = std::get_if<follower>(&role_); state && now_ < state->receiving_until)
     return !connections_.is_leader_lost;
-  return role() == role_kind::leader || (now_ < leader_lease_until_ && !connections_.is_leader_lost);
+  return role() == role_kind::leader || (now_ < sticks_until_ && !connections_.is_leader_lost);
 }
 
 // ---- pre-vote
@@ -60,7 +60,7 @@ void core::on_message(replica_id from, pre_vote_request& message) {
   if (auto* peer = find_progress(from); peer && message.term <= hard_state_.term + 1)
     return send_append(*peer);
   // Include the current term, or a pre-candidate with a stale term would retry forever.
-  const bool granted = message.term > hard_state_.term && !in_leader_lease() &&
+  const bool granted = message.term > hard_state_.term && !sticks_to_leader() &&
                        log_.is_up_to_date(message.last_index, message.last_term);
   send(from, pre_vote_reply{hard_state_.term, message.term, granted, recent_leader()});
   if (granted)
@@ -136,7 +136,7 @@ void core::on_message(replica_id from, vote_request& message) {
   if (message.term < hard_state_.term)
     return send_after_persist(from, vote_reply{hard_state_.term, false, commit_});
   // Stickiness applies even after this replica has seen a higher term: the leader's lease depends on it.
-  if (!message.transfer && in_leader_lease())
+  if (!message.transfer && sticks_to_leader())
     return;
   observe_term(message.term);
   // Grant a repeated request from the same candidate, since the first response may have been lost.

@@ -48,7 +48,7 @@ bool core::record_leader_disconnect() {
 /// succeed, so the replica with the shorter log or the higher id withdraws. It does so only just after the
 /// leader was lost, or a peer that can send but not receive could postpone the election forever.
 void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& request) {
-  if (!connections_.is_leader_lost || now_ >= leader_lease_until_ || role() == role_kind::candidate)
+  if (!connections_.is_leader_lost || now_ >= sticks_until_ || role() == role_kind::candidate)
     return;
   const bool has_same_log = request.last_index == log_.last_index() && request.last_term == log_.last_term();
   const bool waits_for_others = campaigns_late() && role() == role_kind::follower;

@@ -25,7 +25,7 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
   if (known_leader() != from)
     role_ = follower{from, {}};
   restart_election_timer();
-  leader_lease_until_ = now_ + options_.election_timeout_min;
+  sticks_until_ = now_ + options_.election_timeout_min;
   return true;
 }
 

@@ -29,6 +29,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe-dev REN
     EXCLUDE_FROM_ALL)
 
 set(CPACK_GENERATOR DEB)
+string(REPLACE - ~ CPACK_PACKAGE_VERSION ${troupe_version}) # for Debian, 0.8.0~dev precedes 0.8.0
 set(CPACK_PACKAGE_CONTACT "The Troupe authors <troupe@localhost>")
 set(CPACK_RESOURCE_FILE_LICENSE ${PROJECT_SOURCE_DIR}/LICENSE)
 set(CPACK_STRIP_FILES ON)

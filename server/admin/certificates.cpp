@@ -1,6 +1,6 @@
-#include "actors/disk/durable_paths.hpp"
 #include "server/admin/subcommands.hpp"
 #include "server/common/tls_files.hpp"
+#include "server/disk/durable_paths.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>

@@ -1,9 +1,9 @@
-#include "actors/disk/log_history.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "server/admin/backup.hpp"
 #include "server/admin/backup_directory.hpp"
 #include "server/admin/entry_summary.hpp"
 #include "server/admin/subcommands.hpp"
+#include "server/disk/log_history.hpp"
 #include "server/disk/rejoin.hpp"
 
 #include <fmt/format.h>

@@ -16,7 +16,7 @@ else()
 endif()
 
 # The cluster status page is generated and committed, like the trace viewer: see app/web/CMakeLists.txt.
-troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
+troupe_embed_text(${PROJECT_SOURCE_DIR}/server/dashboard/live.html live_page.cpp
   HEADER server/app/monitoring/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
 add_executable(troupe-server
   lifecycle_driver.cpp
@@ -32,6 +32,7 @@ add_executable(troupe-server
   options/arguments.cpp
   options/config_file.cpp
   options/option_hints.cpp
+  options/redis_conf.cpp
   options/reference.cpp
   process/listeners.cpp
   process/process_services.cpp

@@ -385,7 +385,8 @@ void running_server::log_leader(const resp::cluster_status& status) {
   const auto leader = std::ranges::find_if(status.members, &resp::cluster_status::member::is_leader);
   if (leader == status.members.end() || leader->name.empty() || status.members.size() == 1)
     return;
-  const auto line = fmt::format("term {}: the leader is {} (id {})", status.term, leader->name, leader->id);
+  const auto line =
+      fmt::format("term {}: the leader is {} (id {})", status.term, leader->name, to_string(leader->id));
   if (std::exchange(logged_leader_, line) != line)
     host_.log(log_level::info, line);
 }

@@ -115,9 +115,9 @@ std::shared_ptr<const resp::node_status> waiting_node::make_status() const {
   read_process_stats(status->stats);
   status->cluster.name = identity_.cluster_name;
   auto& self = status->cluster.members.emplace_back();
-  self.id = status->cluster.id = to_string(identity_.self);
+  self.id = status->cluster.id = identity_.self;
   self.name = clients_.server().settings().name;
-  self.role = "joining";
+  self.role = resp::member_role::joining;
   self.condition = cluster::member_condition::stalled;
   const auto& settings = clients_.server().settings();
   const auto [host, port] = settings.advertised.with_defaults({.port = settings.port});

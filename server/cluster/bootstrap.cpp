@@ -29,7 +29,7 @@ std::string join_refusal(const bootstrap_requested& requested, const cluster_sta
     return "this node's name is invalid";
   if (!context.has_leader)
     return "there is no leader. A majority of the members must be running with their data";
-  if (requested.request.version < cluster.version())
+  if (requested.request.version < cluster.version() || is_outdated(requested.request.version))
     return "this troupe-server is older than the cluster version: upgrade it first";
   if (context.is_name_running)
     return fmt::format("a node named {} is already running", requested.sender.name);
@@ -206,6 +206,8 @@ std::string bootstrapper::obstacle(const contact& other) const {
   const auto& peer = *answer_of<directory_is_empty>(other);
   if (peer.name != other.member.name)
     return fmt::format("the node at this address is named {}", peer.name);
+  if (is_outdated(peer.version))
+    return "its troupe-server is older than 0.7.0: upgrade it first";
   if (peer.list != options_.list)
     return fmt::format("--initial-cluster differs: it has {}, but this node has {}",
                        format_member_list(peer.list), format_member_list(options_.list));

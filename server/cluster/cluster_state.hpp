@@ -4,6 +4,7 @@
 #include "protocol/snapshot_format.hpp"
 #include "server/cluster/log_payload.hpp"
 #include "server/cluster/outcome.hpp"
+#include "server/cluster/versions.hpp"
 
 #include <chrono>
 #include <optional>
@@ -32,6 +33,9 @@ struct admin_result {
   bool is_checksum_requested = false;
   cluster::outcome outcome{};
 };
+
+/// The error for data of a version that `is_outdated`, with the way out.
+std::string outdated_data_error(std::uint32_t version);
 
 class cluster_state {
  public:
@@ -68,8 +72,12 @@ class cluster_state {
   std::uint32_t version() const { return version_; }
   /// Whether every member last reported this version.
   bool all_members_run(std::uint32_t cluster_version) const;
-  /// The members that are certain to understand `confirm_request`; sorted.
-  std::vector<replica_id> confirming_members() const;
+  /// Whether the write has the same effect here as when it was logged at `version()`.
+  bool can_replay(const log_payload& write) const {
+    return cluster::can_replay(version_) || !touches_data(write.operation);
+  }
+  /// Sorted.
+  std::vector<replica_id> member_ids() const;
 
   /// Whether the write has its session's next sequence number, and so would be applied.
   bool is_next_in_session(const write_id& id) const;
@@ -89,6 +97,7 @@ class cluster_state {
  private:
   cluster_state() = default;
 
+  static bool touches_data(const operation& op);
   admin_result open(const open_session& op, const std::string& session);
   admin_result execute(const found_cluster& op);
   admin_result execute(const add_member& op);
@@ -105,7 +114,7 @@ class cluster_state {
   replica_id last_id_;
   wall_time time_; ///< of the last entry
   std::chrono::milliseconds unix_offset_{0};
-  std::uint32_t version_ = 1;
+  std::uint32_t version_ = initial_cluster_version;
   std::uint64_t membership_revision_ = 0;
 };
 

@@ -8,8 +8,7 @@
 
 namespace troupe::cluster {
 
-/// The numbers are those of release 0.3.0, whose leader reads them from the writes that it is sent. It has a
-/// further level, 1, for writes that keep the size of the data.
+/// The numbers are part of the log's format.
 enum class disk_level : std::uint8_t {
   ok = 0,
   low = 2, ///< only the margin is left beside the next snapshot: deletions and administration

@@ -44,8 +44,7 @@ void identity_guard::on_disconnected(bool has_ended) {
 
 void identity_guard::on_challenge_answered(incarnation_id claimant, instant started_at, instant now) {
   on_heard(now);
-  if (claimant != 0) // otherwise this would also bar the node after a downgrade
-    record_of(claimant, now).rival_started_at = started_at;
+  record_of(claimant, now).rival_started_at = started_at;
 }
 
 identity_guard::claim_record& identity_guard::record_of(incarnation_id claimant, instant now) {

@@ -10,7 +10,7 @@
 
 namespace troupe::cluster {
 
-/// Drawn at random when a node starts. Release 0.3.0 announces none to its own cluster, which reads as 0.
+/// Drawn at random when a node starts.
 using incarnation_id = std::uint64_t;
 
 /// One node's knowledge of the processes behind the identity of another. The process that it has admitted
@@ -47,7 +47,7 @@ class identity_guard {
 
   bool is_admitted(incarnation_id incarnation) const { return incumbent_ == incarnation; }
   /// Whether the incumbent can answer an `identity_challenge` on its connection.
-  bool can_challenge() const { return is_connected_ && incumbent_ != incarnation_id{0}; }
+  bool can_challenge() const { return is_connected_; }
   /// Whether the incumbent has been heard lately, and is not known to have ended.
   bool is_protected(instant now) const { return now < protected_until_; }
   /// A claimant that is admitted becomes the incumbent. One whose claim is pending asks again.

@@ -231,7 +231,7 @@ struct log_payload {
   write_id id;
   database_index database = 0;
   cluster::operation operation;
-  // See `write_class`. Only a leader of release 0.3.0 reads `tolerated`: this one classifies writes itself.
+  // See `write_class`. `tolerated` is part of the format, but the leader classifies writes itself.
   bool needs_trial = false;
   disk_level tolerated = disk_level::full;
   TROUPE_FIELDS("log_payload", id, needs_trial, tolerated, database, operation);

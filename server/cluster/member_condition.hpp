@@ -14,7 +14,7 @@ inline constexpr std::string_view loading_error = "LOADING Redis is loading the 
 /// What a node concludes about a member, possibly itself, by comparing the reports of all members over time.
 struct member_observation {
   bool is_reachable = true; ///< a report has arrived in the last seconds
-  bool is_stalled = false;  ///< see `stall_detector`
+  bool is_stalled = false;  ///< see `progress_watch`
   bool is_lagging = false;  ///< it has not applied what another member had applied three seconds earlier
 };
 

@@ -40,7 +40,7 @@ struct cache_script {
   TROUPE_CODED_FIELDS("cache_script", 2, sha1, body, is_pinned);
 };
 
-/// Makes a cached script the last to be evicted. Requires `script_touch_version`.
+/// Makes a cached script the last to be evicted.
 struct touch_script {
   std::string sha1;
   TROUPE_CODED_FIELDS("touch_script", 11, sha1);

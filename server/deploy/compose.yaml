@@ -10,7 +10,7 @@
 name: troupe
 
 x-node: &node
-  image: troupe:${TROUPE_TAG:-0.7.0}
+  image: troupe:${TROUPE_TAG:-0.8.0-dev}
   pull_policy: never # the service `secrets` builds it
   depends_on:
     secrets: {condition: service_completed_successfully}
@@ -37,7 +37,7 @@ x-node: &node
 services:
   # Generates the peer certificates and the password, once.
   secrets:
-    image: troupe:0.7.0
+    image: troupe:0.8.0-dev
     pull_policy: build
     build: {context: ../.., dockerfile: server/deploy/Containerfile}
     user: root

@@ -1,6 +1,7 @@
 #include "server/disk/lifecycle.hpp"
 
 #include "server/disk/backup_manifest.hpp"
+#include "server/disk/data_version.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -140,6 +141,8 @@ void lifecycle::on_log_damaged(file_system& files, const log_damaged& damage) {
 }
 
 void lifecycle::open() {
+  if (const auto version = find_outdated_version(files_))
+    throw start_refused(fmt::format("{}: {}", directory_of(files_), cluster::outdated_data_error(*version)));
   if (read_manifest(files_))
     adopt_backup();
   const bool has_identity = file_exists(files_, identity_name);

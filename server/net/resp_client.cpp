@@ -1,6 +1,6 @@
 #include "server/net/resp_client.hpp"
 
-#include "protocol/host_port.hpp"
+#include "server/cluster/host_port.hpp"
 #include "server/net/connection_race.hpp"
 #include "server/resp/wire/command_encoder.hpp"
 #include "server/store/reply.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "protocol/host_port.hpp"
+#include "server/cluster/host_port.hpp"
 #include "server/net/connection_race.hpp"
 #include "server/net/stream.hpp"
 #include "server/peer/resolver.hpp"

@@ -7,7 +7,7 @@
 #include "protocol/messages.hpp"
 #include "protocol/validation.hpp"
 #include "server/cluster/cluster_link.hpp"
-#include "server/cluster/flow_monitor.hpp"
+#include "server/cluster/connection_monitor.hpp"
 #include "server/cluster/identity_guard.hpp"
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
@@ -62,7 +62,7 @@ struct router_frame {
 /// connection that it keeps. Only then does that connection replace the previous one.
 struct acceptance {
   encoding::added<1, cluster::incarnation_id> incarnation = {}; ///< of the node that was dialed
-  encoding::added<2, bool> uses_receipts = {}; ///< a `receipt` is sent only if both ends say so
+  encoding::added<2, bool> uses_receipts = {}; ///< always true; 0.7.0 sends no `receipt` otherwise
   TROUPE_CODED_FIELDS("acceptance", 14, incarnation, uses_receipts);
 };
 /// Rejects a `hello`. It is the last frame on the connection.
@@ -129,7 +129,7 @@ struct shard_hello {
   hello sender; ///< its cluster is its shard
   cluster::incarnation_id incarnation = 0;
   std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
-  /// If both ends say so, each sends an empty frame after a second in which it has received data.
+  /// Always true. Each end sends an empty frame after a second in which it has received data.
   encoding::added<1, bool> uses_receipts = {};
   TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard, uses_receipts);
 };

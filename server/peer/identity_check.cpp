@@ -35,8 +35,7 @@ void identity_check::on_answer(const peer_exchange& probe,
   const auto* const other = std::get_if<introduction>(&result);
   found_.met_silence |= other == nullptr ? probe.met_silence() : probe.has_passed_over_address();
   if (other != nullptr && other->sender.cluster == claim_.sender.cluster &&
-      other->sender.id == claim_.sender.id && other->incarnation.value != claim_.claim.incarnation &&
-      (other->incarnation.value != 0 || !claim_.is_from_other_shard))
+      other->sender.id == claim_.sender.id && other->incarnation.value != claim_.claim.incarnation)
     found_.rival = {other->incarnation.value, steady_now() - bounded_uptime(other->uptime.value)};
   if (++answers_ == probes_.size() || found_.rival)
     finish();

@@ -27,9 +27,6 @@ struct identity_claim {
   cluster::identity_guard::claim claim;
   std::shared_ptr<cluster::identity_guard> guard;
   std::set<std::string> addresses = {}; ///< where the identity is known; invalid ones are ignored
-  /// Release 0.3.0 tells other shards its incarnation when it connects, but not when it is asked. Its answer
-  /// may therefore come from the claimant itself.
-  bool is_from_other_shard = false;
 
   bool is_admitted() const { return guard->is_admitted(claim.incarnation); }
 };

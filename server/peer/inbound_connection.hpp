@@ -64,7 +64,7 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     if (outbound)
       outbound->record_received(messages, bytes);
     if (outbound && bytes > 0 && was_authenticated && !is_closed_)
-      on_bytes(outbound->flow(), bytes, frames_.unread_bytes());
+      on_bytes(outbound->monitor(), bytes, frames_.unread_bytes());
     if (!events_.empty())
       transport_.callbacks_.on_events(std::exchange(events_, {}));
     if (!frames_.error().empty() && !is_closed_) {
@@ -77,10 +77,10 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
   }
   /// Accounts for bytes that follow the handshake. Skipping the receipt during a write bounds the send
   /// buffer.
-  void on_bytes(cluster::flow_monitor& flow, std::size_t bytes, std::size_t partial_bytes) {
+  void on_bytes(cluster::connection_monitor& monitor, std::size_t bytes, std::size_t partial_bytes) {
     const auto now = steady_now();
     guard_->on_heard(now);
-    const auto [reply, is_progress] = flow.on_read(bytes, partial_bytes, now);
+    const auto [reply, is_progress] = monitor.on_read(bytes, partial_bytes, now);
     if (reply && !is_writing())
       send(*reply);
     if (is_progress)
@@ -324,7 +324,7 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
         send(acceptance{{transport_.incarnation_}, {true}});
     });
   }
-  void on_handshake(const acceptance& accepted) {
+  void on_handshake(const acceptance&) {
     if (!sender_ || transport_.is_former_member(sender_->id) || !guard_->is_admitted(incarnation_))
       return close();
     peer_id_ = sender_->id;
@@ -335,8 +335,8 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     guard_->on_connected();
     auto& outbound = transport_.outbound_to(peer_id_);
     outbound.on_peer_connected(incarnation_);
-    outbound.flow().on_accepted(accepted.uses_receipts.value);
-    on_bytes(outbound.flow(), frames_.unread_bytes(), 0); // the rest of this read
+    outbound.monitor().on_accepted();
+    on_bytes(outbound.monitor(), frames_.unread_bytes(), 0); // the rest of this read
     transport_.check_majority();
   }
 

@@ -2,7 +2,7 @@
 // The connection on which this node sends to a peer. It reconnects by itself.
 
 #include "actors/runtime/asio.hpp"
-#include "server/cluster/flow_monitor.hpp"
+#include "server/cluster/connection_monitor.hpp"
 #include "server/peer/connector.hpp"
 #include "server/peer/framed_connection.hpp"
 #include "server/peer/identity_check.hpp"
@@ -68,14 +68,14 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
       send_queue_.reserve(send_queue_.size() + bytes + large_frame_bytes);
     const auto size_before = send_queue_.size();
     append_frame(send_queue_, message);
-    flow_.on_queued(send_queue_.size() - size_before);
+    monitor_.on_queued(send_queue_.size() - size_before);
     ++queued_messages_;
     write();
   }
   /// Sends an echo, or replaces the connection if it has gone silent. Call once per second.
   void probe() {
     const auto now = steady_now();
-    if (!is_open_ || !flow_.check_silence(now, transport_.peer_timeout_))
+    if (!is_open_ || !monitor_.check_silence(now, transport_.peer_timeout_))
       return send(echo{now});
     const auto line =
         fmt::format("replacing the connection to {}: it is open, but no echo comes back", describe_peer());
@@ -90,7 +90,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     disconnect(); // the pending read fails, and reconnects
   }
   /// Watches both directions, so the inbound connection uses it too.
-  cluster::flow_monitor& flow() { return flow_; }
+  cluster::connection_monitor& monitor() { return monitor_; }
 
   /// Counters for both directions. The inbound connection updates them through `record_received`.
   const cluster::traffic_stats& traffic() const { return traffic_; }
@@ -141,7 +141,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
     is_open_ = true;
     logged_errors_.clear();
     send(acceptance{.uses_receipts = {true}});
-    flow_.on_connected(reply.uses_receipts.value);
+    monitor_.on_connected();
     transport_.gossip_addresses();
     read();
   }
@@ -213,10 +213,10 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   }
   void on_echo(const echo& echoed) {
     traffic_.round_trip = steady_now() - echoed.sent_at;
-    flow_.on_echo(echoed.sent_at);
+    monitor_.on_echo();
   }
   void on_receipt(const cluster::receipt& receipt) {
-    if (flow_.on_receipt(receipt, steady_now()) && peer_id_ != no_replica)
+    if (monitor_.on_receipt(receipt, steady_now()) && peer_id_ != no_replica)
       transport_.report(raft::link_progress{peer_id_, raft::progress_kind::reported});
   }
   void write() {
@@ -249,7 +249,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   cluster::incarnation_id receiver_incarnation_ = 0; ///< of the process at that endpoint
   std::uint64_t queued_messages_ = 0, writing_messages_ = 0;
   cluster::traffic_stats traffic_;
-  cluster::flow_monitor flow_;
+  cluster::connection_monitor monitor_;
   bool is_open_ = false;
   bool is_closed_ = false;
   std::set<std::string> logged_errors_; ///< since the last success

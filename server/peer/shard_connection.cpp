@@ -76,8 +76,7 @@ bool shard_connection::on_read(boost::system::error_code error, std::size_t) {
 }
 
 std::optional<cluster::shard_message> shard_connection::next_message() {
-  if (remote_.uses_receipts)
-    frames_.skip_empty_frames();
+  frames_.skip_empty_frames();
   return frames_.next(max_frame_bytes, decode_shard_frame);
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "server/cluster/flow_monitor.hpp"
+#include "server/cluster/connection_monitor.hpp"
 #include "server/peer/framed_connection.hpp"
 
 #include <boost/asio/steady_timer.hpp>
@@ -27,7 +27,6 @@ class shard_connection : public framed_connection<shard_connection> {
     cluster::shard_contact contact; ///< complete
     cluster::incarnation_id incarnation = 0;
     std::string dialed_address = {}; ///< empty if the node has opened the connection
-    bool uses_receipts = false;      ///< see `shard_hello`
   };
 
   shard_connection(asio::io_context& io, owner& user, remote_node remote,

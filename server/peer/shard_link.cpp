@@ -86,7 +86,7 @@ identity_claim shard_link::claim_of(const shard_hello& request, const std::strin
   const auto& sender = request.sender;
   const auto& known = node_of(sender.cluster, sender.name);
   identity_claim result{
-      sender, {request.incarnation, address != known.address}, known.guard, {known.address}, true};
+      sender, {request.incarnation, address != known.address}, known.guard, {known.address}};
   if (known.guard->is_protected(steady_now())) // its name may lead to the claimant by now
     result.addresses.insert(known.endpoint);
   if (known.address.empty()) // it may be a copy that runs under another name
@@ -177,10 +177,8 @@ void shard_link::on_reply(const dial_ptr& pending, const shard_hello& reply) {
     return on_failure(pending, fmt::format("certificate name mismatch: issued to {}, presented by {}",
                                            *common_name, sender.name));
   const auto advertised = host_port{sender.host, sender.port}.with_defaults({host_part(pending->to.address)});
-  shard_connection::remote_node remote{{sender.cluster, sender.name, to_string(advertised)},
-                                       reply.incarnation,
-                                       pending->to.address,
-                                       reply.uses_receipts.value};
+  shard_connection::remote_node remote{
+      {sender.cluster, sender.name, to_string(advertised)}, reply.incarnation, pending->to.address};
   if (sender.cluster.empty() || sender.name.empty() || !parse_host_port(remote.contact.address) ||
       !leads_to(remote, pending->to))
     return on_failure(pending, "wrong node: this is " + describe(remote.contact));
@@ -244,9 +242,7 @@ std::string shard_link::refusal(const shard_hello& request) const {
 void shard_link::accept(const shard_hello& request, std::string address,
                         std::unique_ptr<net::stream> accepted) {
   shard_connection::remote_node remote{{request.sender.cluster, request.sender.name, std::move(address)},
-                                       request.incarnation,
-                                       {},
-                                       request.uses_receipts.value};
+                                       request.incarnation};
   std::string reply;
   append_frame(reply, make_hello(remote.contact));
   add_connection(std::move(remote), std::move(accepted), std::move(reply));
@@ -266,8 +262,7 @@ void shard_link::add_connection(shard_connection::remote_node remote,
   const auto added = std::make_shared<shard_connection>(transport_.io(), self, std::move(remote),
                                                         std::move(established), limits_.idle_time);
   connections_.push_back(added);
-  if (added->remote().uses_receipts)
-    added->use_receipts(known.silence, peer_timeout_);
+  added->use_receipts(known.silence, peer_timeout_);
   added->start(std::move(first_frames));
 }
 

@@ -300,7 +300,7 @@ void tcp_transport::gossip_addresses() {
 
 void tcp_transport::send(replica_id to, peer_message message) {
   if (auto* outbound = find_outbound(to)) {
-    outbound->flow().on_raft_message(message);
+    outbound->monitor().on_raft_message(message);
     outbound->send(raft_frame{std::move(message)});
   }
 }

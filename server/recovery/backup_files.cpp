@@ -3,6 +3,7 @@
 #include "actors/disk/disk_log.hpp"
 #include "actors/disk/metadata_file.hpp"
 #include "protocol/stable_hasher.hpp"
+#include "server/disk/data_version.hpp"
 #include "server/store/replicated_store.hpp"
 
 #include <fmt/format.h>
@@ -61,6 +62,8 @@ raft::snapshot_data_ptr verify_backup_log(disk::file_system& files, const disk::
   const auto snapshot = disk::recover_existing(files, disk::read_identity(files).self).state.snapshot;
   if (!snapshot || snapshot->last_index != manifest.header.index)
     throw disk::disk_error(files.path_of("") + ": the log does not match the manifest");
+  if (const auto version = disk::find_outdated_version(files))
+    throw disk::disk_error(files.path_of("") + ": " + cluster::outdated_data_error(*version));
   const auto path = files.path_of(disk::snapshot_name(disk::last_included(*snapshot)));
   const auto parser = store::replicated_store::make_snapshot_verifier();
   stored_snapshot_writer data(snapshot->data);

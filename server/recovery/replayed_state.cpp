@@ -1,9 +1,9 @@
 #include "server/recovery/replayed_state.hpp"
 
-#include "actors/disk/salvage.hpp"
 #include "actors/state/replicated_state.hpp"
 #include "server/disk/backup_manifest.hpp"
 #include "server/disk/rejoin.hpp"
+#include "server/disk/salvage.hpp"
 
 #include <fmt/format.h>
 
@@ -14,6 +14,11 @@ namespace {
 [[noreturn]] void refuse_incomplete(const std::string& evidence) {
   throw disk::disk_error(evidence +
                          ". Use another node's directory, or add --force to recover what is readable");
+}
+
+[[noreturn]] void refuse_outdated(const cluster::cluster_state& state) {
+  throw disk::disk_error(cluster::outdated_data_error(state.version()) +
+                         ". To recover an earlier state, use the troupe-admin of 0.7.0");
 }
 
 } // namespace
@@ -71,6 +76,8 @@ void replayed_state::load(const raft::snapshot_ptr& snapshot) {
     return;
   if (const auto error = actors::replicated_state(store_, {}).load_snapshot({snapshot}))
     throw disk::disk_error("cannot load snapshot: " + *error);
+  if (!cluster::can_replay(store_.cluster().version()))
+    refuse_outdated(store_.cluster());
   applied_ = disk::last_included(*snapshot);
   base_ = applied_.index;
 }
@@ -79,6 +86,10 @@ void replayed_state::load(const raft::snapshot_ptr& snapshot) {
 void replayed_state::apply(const raft::entry& entry, std::size_t max_writes) {
   report(&entry);
   const auto writes = cluster::decode_writes(entry);
+  if (!writes.empty() && !store_.cluster().can_replay(writes.front())) {
+    report(nullptr);
+    refuse_outdated(store_.cluster());
+  }
   if (writes.empty())
     apply_write(entry, nullptr, 0);
   for (std::size_t offset = 0; offset < std::min(writes.size(), max_writes); ++offset)
@@ -105,8 +116,10 @@ void replayed_state::report(const raft::entry* entry, std::size_t offset) const 
     hook_(entry, offset);
 }
 
-store::backup_view replayed_state::take_backup() {
-  if (store_.cluster().version() > store::latest_cluster_version)
+store::backup_view replayed_state::take_backup(std::uint32_t max_version) {
+  if (cluster::is_outdated(store_.cluster().version()))
+    refuse_outdated(store_.cluster());
+  if (store_.cluster().version() > max_version)
     throw disk::disk_error("this troupe-admin is older than the cluster version: upgrade it first");
   // A snapshot covers at least one entry, even that of a node that has never run.
   return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));

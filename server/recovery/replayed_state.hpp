@@ -2,8 +2,8 @@
 // Rebuilds the replicated state from one node's directory, without modifying it. All functions throw
 // disk_error, with advice for the operator.
 
-#include "actors/disk/log_history.hpp"
 #include "actors/disk/recover.hpp"
+#include "server/disk/log_history.hpp"
 #include "server/store/replicated_store.hpp"
 
 namespace troupe::recovery {
@@ -43,7 +43,8 @@ class replayed_state {
   /// The index of the snapshot from which the replay began; 0 if there was none.
   log_index base() const { return base_; }
   /// The result must not outlive this object.
-  store::backup_view take_backup();
+  /// @param max_version  the highest cluster version that this program supports
+  store::backup_view take_backup(std::uint32_t max_version = cluster::latest_cluster_version);
 
  private:
   void load(const raft::snapshot_ptr& snapshot);

@@ -81,14 +81,21 @@ struct node_stats {
   double main_thread_seconds_user = 0;
 };
 
+/// A member's place in the Raft configuration. It is `joining` until it has one.
+enum class member_role : unsigned char { joining, learner, voter };
+
+constexpr std::string_view role_name(member_role role) {
+  return role == member_role::voter ? "voter" : role == member_role::learner ? "learner" : "joining";
+}
+
 /// The cluster as seen by this node.
 struct cluster_status {
   struct member {
-    std::string id;
+    replica_id id;
     std::string name;
     std::string address; ///< the peer address; empty if unknown
     std::string host;    ///< where clients reach it, without brackets; empty if unknown
-    std::string role;    ///< `voter`, `learner` or `joining`
+    member_role role = member_role::joining;
     bool is_leader = false;
     cluster::member_condition condition;
     /// The estimated number of applied entries by which it trails the most advanced node.
@@ -100,7 +107,7 @@ struct cluster_status {
     bool is_fit_to_lead = false;
   };
   std::string name; ///< the unique cluster name
-  std::string id;   ///< this node's id
+  replica_id id;    ///< this node's id
   /// Of this node. Available during a load, unlike `members`.
   cluster::member_condition condition = cluster::member_condition::catching_up;
   std::vector<member> members;

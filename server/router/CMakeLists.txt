@@ -9,6 +9,7 @@ troupe_library(troupe_router INSTALL
     invariants.cpp
     leader_preference.cpp
     long_work.cpp
+    member_table.cpp
     memory_admission.cpp
     memory_guard.cpp
     urgent_transfer.cpp

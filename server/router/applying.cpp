@@ -29,7 +29,7 @@ bool core::has_entries_to_apply() const {
 /// Whether entries must wait for background work. A node that catches up first frees its deleted data,
 /// because a replay lacks the idle time in which the original run did that.
 bool core::is_applying_paused() const {
-  return context_.pause != memory_pause::none || snapshots_.pauses_applying() ||
+  return guard_.is_paused() || snapshots_.pauses_applying() ||
          (context_.is_catching_up && state_.has_deleted_data());
 }
 
@@ -90,6 +90,8 @@ void core::on_pause_changed() {
 
 void core::apply_entry(const raft::entry& entry) {
   const auto writes = cluster::decode_writes(entry);
+  if (!writes.empty() && !state_.cluster().can_replay(writes.front()))
+    return fail_on_outdated_version();
   clients_.before_entry(entry);
   if (writes.empty())
     return apply_write(entry, nullptr, {});
@@ -129,7 +131,7 @@ void core::apply_write(const raft::entry& entry, const cluster::log_payload* pay
 /// each checksum that it computes, and only the last one is compared.
 bool core::is_checksum_obsolete(log_index index) const {
   return context_.is_catching_up &&
-         index < std::max(context_.setup.startup.last_checksum, monitor_.last_peer_checksum());
+         index < std::max(context_.setup.startup.last_checksum, members_.last_peer_checksum());
 }
 
 void core::act_as_leader(const applied_entry& applied) {
@@ -148,11 +150,16 @@ void core::fail_on_unsupported_version() {
                   state_.supported_version(), state_.cluster().version()));
 }
 
+/// A directory is checked before the node starts, so such data has come from the leader.
+void core::fail_on_outdated_version() {
+  context_.fail(cluster::outdated_data_error(state_.cluster().version()));
+}
+
 // ---- snapshots
 
 void core::handle(const actors::install_snapshot& message) {
   backlog_.clear();
-  context_.pause = memory_pause::none;
+  guard_.resume();
   context_.commit = message.snapshot->last_index;
   owed_credits_ += message.returns_credit ? 1 : 0;
   if (message.is_from_leader)
@@ -190,17 +197,19 @@ void core::load_snapshot_chunk() {
     return update_condition();
   if (state_.is_version_unsupported())
     return fail_on_unsupported_version();
+  if (!cluster::can_replay(state_.cluster().version()))
+    return fail_on_outdated_version();
   replication_.time.observe(state_.cluster().time());
   snapshots_.on_loaded();
   shards_.on_applied();
-  context_.pause = memory_pause::none;
+  guard_.resume();
   responses_.request_status();
   clients_.after_snapshot_load();
   on_state_changed();
 }
 
 void core::update_condition() {
-  if (monitor_.update_report(loading_.update(), memory_.is_exhausted()))
+  if (members_.update_report(loading_.update(guard_.pause()), memory_.is_exhausted(), guard_.pause()))
     on_status_changed();
 }
 
@@ -213,12 +222,13 @@ void core::on_state_changed() {
   if (context_.is_catching_up) {
     context_.is_catching_up = !context_.has_session() && !state_.cluster().was_removed(context_.self());
     check_name();
+    if (context_.has_session() && cluster::is_outdated(state_.cluster().version()))
+      return fail_on_outdated_version();
   }
   if (!replication_.writes.update_session())
     stop_soon("another node is using this node's identity: was the data directory copied?");
   if (max_pause() != reported_max_pause_) // before a script makes use of a longer timeout
     report_progress();
-  upkeep_.on_state_changed();
   publish_members();
   check_memory(); // first, because the writes that have waited for this leader are screened next
   try_to_lead();
@@ -271,7 +281,7 @@ duration core::max_pause() const {
 void core::report_progress() {
   reported_max_pause_ = max_pause();
   effects_.progress = raft::apply_progress{state_.applied(), reported_max_pause_,
-                                           state_.cluster().confirming_members(), reported_fitness_};
+                                           state_.cluster().member_ids(), reported_fitness_};
 }
 
 } // namespace troupe::router

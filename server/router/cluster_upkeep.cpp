@@ -14,12 +14,12 @@ void cluster_upkeep::update_addresses() {
   const auto& members = context_.state.cluster().members();
   // A leader that advertises no host does not know its own address.
   const auto first = std::find_if(members.begin(), members.end(), [&](const auto& node) {
-    return node.id != leader && (node.id == context_.self() || !monitor_.observed_address(node.id).empty());
+    return node.id != leader && (node.id == context_.self() || !members_.observed_address(node.id).empty());
   });
   const bool updates_leader = first != members.end() && first->id == context_.self();
   for (const auto& node : members)
     if (node.id == leader ? updates_leader : context_.is_leader())
-      if (auto address = monitor_.observed_address(node.id); !address.empty() && address != node.address)
+      if (auto address = members_.observed_address(node.id); !address.empty() && address != node.address)
         writes_.add_own(cluster::update_address{node.id, std::move(address)});
 }
 
@@ -42,23 +42,12 @@ void cluster_upkeep::request_checksum_if_due() {
 void cluster_upkeep::propose_initial_settings() {
   if (are_initial_settings_settled_)
     return;
-  const auto version = context_.state.cluster().version();
-  std::vector<cluster::setting> wanted, postponed;
-  for (const auto& setting : context_.setup.options.initial_settings)
-    (version < store::required_version(setting) ? postponed : wanted).push_back(setting);
-  postponed_at_version_ = postponed.empty() ? std::nullopt : std::optional(version);
+  const auto& wanted = context_.setup.options.initial_settings;
   const auto& values = context_.state.keyspace().state().settings->values();
   if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
     return writes_.add_own(cluster::by_node(cluster::change_settings{wanted, true}));
   if (!context_.has_session()) // this node may be replaying older values
     return;
-  if (!postponed.empty()) {
-    if (!std::exchange(has_warned_of_postponement_, true))
-      for (const auto& setting : postponed)
-        context_.host.log(actors::log_level::warning,
-                          fmt::format("--{} takes effect once all members support it", setting.name));
-    return;
-  }
   are_initial_settings_settled_ = true;
   for (const auto& [name, value] : wanted)
     if (values.at(name) != value)
@@ -67,16 +56,11 @@ void cluster_upkeep::propose_initial_settings() {
                                     name, value, values.at(name)));
 }
 
-void cluster_upkeep::on_state_changed() {
-  if (postponed_at_version_ && context_.state.cluster().version() > *postponed_at_version_)
-    propose_initial_settings();
-}
-
 /// Uses the last report of an absent member. A member without a report may be the smallest, so it counts with
 /// the current setting, which then can only fall.
 void cluster_upkeep::propose_node_memory() {
   const auto current = context_.state.keyspace().state().settings->node_memory();
-  const auto smallest = monitor_.smallest_memory(current).value_or(current);
+  const auto smallest = members_.smallest_memory(current).value_or(current);
   if (smallest <= INT64_MAX && smallest != current)
     writes_.add_own(cluster::by_node(
         cluster::change_settings{{{std::string(store::node_memory_setting), std::to_string(smallest)}}}));

@@ -1,7 +1,7 @@
 #pragma once
 // What the parts of the router share.
 
-#include "protocol/host_port.hpp"
+#include "server/cluster/host_port.hpp"
 #include "server/replication/context.hpp"
 #include "server/resp/running_script.hpp"
 #include "server/router/clients/response_builder.hpp"
@@ -53,15 +53,6 @@ struct busy_meter {
   instant last_delay;
 };
 
-/// Why entries wait for memory; see `memory_guard`.
-enum class memory_pause : unsigned char {
-  none,
-  preparing, ///< for a reload: other work on the old state ends first
-  saving,    ///< the snapshot for a reload is being written
-  loading,
-  halted, ///< the data does not fit, and no reload helps
-};
-
 /// Extends `replication::context` with the setup, the responses and read access to the state machine. The
 /// parts that change `state` are given a reference of their own.
 struct context : replication::context {
@@ -90,7 +81,6 @@ struct context : replication::context {
   response_builder& responses;
   effects& out;
   busy_meter busy;
-  memory_pause pause = memory_pause::none;
 };
 
 } // namespace troupe::router

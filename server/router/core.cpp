@@ -82,7 +82,7 @@ void core::handle(response_credit) {
 }
 
 void core::handle(const client_stats& stats) {
-  monitor_.update(stats);
+  members_.update(stats);
   if ((stats.is_draining || stats.is_shutting_down) && !reported_fitness_.is_unfit)
     responses_.request_status();
   if (stats.is_shutting_down)
@@ -93,13 +93,13 @@ void core::handle(const client_stats& stats) {
 
 void core::handle(const actors::role_changed& change) {
   if (change.has_abandoned_backlog)
-    monitor_.set_slow_term(change.soft_state.term);
+    members_.set_slow_term(change.soft_state.term);
   clients_.abandon_departed(); // before their attempts are sent to a new leader
   if (!replication_.on_role_changed(change.soft_state))
     return;
   shards_.set_leading(false);
   clients_.timer().set_heard_by_leader(true, context_.now());
-  monitor_.on_leader_changed();
+  members_.on_leader_changed();
   admission_.on_leader_changed();
   preference_.on_leader_changed();
   snapshots_.update();
@@ -109,7 +109,7 @@ void core::handle(const actors::role_changed& change) {
 }
 
 void core::try_to_lead() {
-  if (context_.pause == memory_pause::none && !state_.loading() && replication_.try_to_lead()) {
+  if (!guard_.is_paused() && !state_.loading() && replication_.try_to_lead()) {
     upkeep_.propose_node_memory();
     shards_.set_leading(true);
   }
@@ -190,9 +190,9 @@ void core::handle(cluster::from_peer& received) {
 void core::handle(const cluster::notice_received& received) {
   const overloaded dispatch{
       [&](const cluster::status_report& report) {
-        if (report.is_draining.value && !monitor_.is_draining(received.from))
+        if (report.is_draining.value && !members_.is_draining(received.from))
           preference_.on_peer_draining(received.from);
-        if (monitor_.on_report(received.from, received.address, report))
+        if (members_.on_report(received.from, received.address, report))
           on_status_changed();
         if (received.from == context_.soft_state.leader)
           clients_.timer().set_heard_by_leader(
@@ -204,14 +204,14 @@ void core::handle(const cluster::notice_received& received) {
         snapshots_.update(); // the peer may have finished its own
         replication_.leader.on_space_changed();
       },
-      [&](const state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
+      [&](const state_checksum& checksum) { members_.on_checksum(received.from, checksum); },
       [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
   };
   std::visit(dispatch, received.notice);
 }
 
 void core::handle(cluster::peer_disconnected event) {
-  monitor_.mark_unreachable(event.peer);
+  members_.mark_unreachable(event.peer);
   flow_.refresh();
   responses_.request_status(); // the peer is no successor any more
 }
@@ -224,7 +224,7 @@ void core::handle(peer_stats& stats) {
 void core::handle(raft::link_progress event) {
   const bool is_arriving = event.kind == raft::progress_kind::arriving;
   if (is_arriving)
-    monitor_.keep_reachable(event.peer);
+    members_.keep_reachable(event.peer);
   if (context_.is_leader() ? !is_arriving : event.peer == context_.soft_state.leader)
     clients_.timer().on_link_progress(context_.now());
 }
@@ -232,7 +232,7 @@ void core::handle(raft::link_progress event) {
 void core::handle(const cluster::bootstrap_requested& request) {
   context_.gate.on_empty_node(request.sender.name);
   const auto* const namesake = state_.cluster().find(request.sender.name);
-  const bool is_running = namesake != nullptr ? monitor_.may_be_running(namesake->id)
+  const bool is_running = namesake != nullptr ? members_.may_be_running(namesake->id)
                                               : is_name_of_other_shard(request.sender.name);
   replication_.members.on_request(request, is_running);
 }
@@ -255,9 +255,9 @@ void core::handle(cluster::from_shard& received) {
 // ---- from the log store
 
 void core::handle(const actors::disk_space& space) {
-  monitor_.update(space);
+  members_.update(space);
   if (disk_.on_local_space(space))
-    monitor_.report_now();
+    members_.report_now();
   snapshots_.update();
   replication_.leader.on_space_changed();
 }
@@ -284,9 +284,9 @@ void core::do_housekeeping() {
   next_housekeeping_ = context_.now() + 1s;
   upkeep_.update_addresses();
   upkeep_.request_checksum_if_due();
-  monitor_.check();
+  members_.check();
   flow_.refresh();
-  if (auto mismatch = monitor_.find_checksum_mismatch())
+  if (auto mismatch = members_.find_checksum_mismatch())
     stop_soon(std::move(*mismatch));
   disk_.check(reported_fitness_.successors);
   // While writes wait for disk space, append an empty entry. It keeps them from timing out, and a node needs
@@ -319,8 +319,7 @@ void core::check_memory() {
   memory_.measure();
   update_condition();
   replication_.leader.on_space_changed();
-  if (!memory_.is_exhausted() || context_.pause != memory_pause::none ||
-      context_.now() < next_memory_snapshot_)
+  if (!memory_.is_exhausted() || guard_.is_paused() || context_.now() < next_memory_snapshot_)
     return;
   next_memory_snapshot_ = context_.now() + 5min;
   context_.host.log(
@@ -361,7 +360,7 @@ std::shared_ptr<const resp::node_status> core::make_status() {
   status->cluster.disk = disk_.cluster_level();
   status->cluster.is_out_of_memory = store::exceeds_maxmemory(state_.keyspace().state());
   for (auto& member : status->cluster.members) {
-    member.disk = disk_.level_of(parse_replica_id(member.id).value());
+    member.disk = disk_.level_of(member.id);
     member.is_fit_to_lead = preference_.is_fit(member, status->cluster);
   }
   if (auto fitness = preference_.fitness(*status); fitness != reported_fitness_) {

@@ -59,7 +59,10 @@ class core {
   void handle(const actors::reads_rejected& batch);
   void handle(actors::lease_expired) { replication_.reads.lease().revoke(); }
   void handle(actors::timeouts_extended update) { context_.timeout_extension = update.extension; }
-  void handle(const actors::storage_stats& stats) { monitor_.update(stats); }
+  void handle(const actors::storage_stats& stats) {
+    members_.update(stats);
+    monitor_.update(stats);
+  }
   // from the peer network actor
   void handle(cluster::from_peer& received);
   void handle(const cluster::notice_received& received);
@@ -108,6 +111,7 @@ class core {
   void load_snapshot_chunk();
   void update_condition();
   void fail_on_unsupported_version();
+  void fail_on_outdated_version();
   void on_state_changed();
   void check_name();
   void on_keys_changed();
@@ -134,21 +138,22 @@ class core {
   response_builder responses_;
   context context_;
   replication::core replication_;
-  cluster_monitor monitor_{context_};
-  cluster_upkeep upkeep_{context_, monitor_, replication_.writes};
+  member_table members_{context_};
+  cluster_monitor monitor_{context_, members_};
+  cluster_upkeep upkeep_{context_, members_, replication_.writes};
   leader_preference preference_{context_, replication_.writes};
   urgent_transfer urgent_transfer_{context_, replication_.writes};
-  disk_monitor disk_{context_, monitor_};
+  disk_monitor disk_{context_, members_};
   disk_admission admission_{context_, disk_};
-  memory_admission memory_{context_, monitor_};
+  memory_admission memory_{context_, members_};
   loading_monitor loading_{context_};
   trace_coordinator tracer_{context_};
-  client_service clients_{context_, state_, replication_, disk_, monitor_};
+  client_service clients_{context_, state_, replication_, disk_, members_};
   script_watchdog scripts_{context_, monitor_};
-  snapshot_scheduler snapshots_{context_, state_, replication_.writes, monitor_, disk_};
-  flow_control flow_{context_, monitor_, snapshots_, clients_};
-  memory_guard guard_{context_, state_, snapshots_, clients_, replication_.time, monitor_};
-  shard_coordinator shards_{context_, state_, monitor_, disk_, replication_.time, clients_};
+  snapshot_scheduler snapshots_{context_, state_, replication_.writes, members_, monitor_, disk_};
+  flow_control flow_{context_, members_, snapshots_, clients_};
+  memory_guard guard_{context_, state_, snapshots_, clients_, replication_.time, members_};
+  shard_coordinator shards_{context_, state_, members_, monitor_, disk_, replication_.time, clients_};
 
   /// Committed entries wait here while a snapshot loads, the front end has no room for their events, or a
   /// snapshot or checksum must come first. Raft gets its credit back when none is left

@@ -12,8 +12,7 @@ namespace {
 constexpr std::string_view too_large_error =
     "NOSPACE The cluster is low on disk space, and this request is too large; this command had no effect";
 
-/// The worst disk level at which the write is admitted: `ok` if it may add data. Classifies the write again
-/// instead of trusting `write.tolerated`, because a node of release 0.3.0 sets that too generously.
+/// The worst disk level at which the write is admitted: `ok` if it may add data.
 disk_level tolerated_by(const cluster::log_payload& write) {
   return store::classify_write(write.operation).tolerated;
 }

@@ -12,7 +12,7 @@ namespace troupe::router {
 /// periodic status is enough, and this class has nothing to do.
 class flow_control {
  public:
-  flow_control(const context& node, cluster_monitor& members, snapshot_scheduler& snapshots,
+  flow_control(const context& node, member_table& members, snapshot_scheduler& snapshots,
                const client_service& clients);
 
   void set_demand(resp::window_demand demand);
@@ -46,11 +46,11 @@ class flow_control {
   void publish();
 
   const context& context_;
-  cluster_monitor& members_;
+  member_table& members_;
   snapshot_scheduler& snapshots_;
   const client_service& clients_;
   replication::pace_tracker tracker_;
-  std::vector<replica_id> peers_; ///< those that can be asked
+  std::vector<replica_id> peers_;
   resp::window_demand demand_ = resp::window_demand::none;
   instant asks_until_;
   instant next_request_at_;

@@ -107,12 +107,12 @@ raft::leader_fitness leader_preference::fitness(const resp::node_status& status)
     if (node.id == status.cluster.id) // Raft has its own backoff in place of the penalty
       result.is_unfit |= known != members.end() && !local_problem(*known).empty();
     else if (known == members.end() ? node.condition.serves_clients() : known->is_fit_to_lead)
-      result.successors.push_back(parse_replica_id(node.id).value());
+      result.successors.push_back(node.id);
   }
   if (hands_over && result.successors.empty()) // a full or draining node at least serves reads
     for (const auto& node : members)
       if (node.id != status.cluster.id && node.condition.serves_clients())
-        result.successors.push_back(parse_replica_id(node.id).value());
+        result.successors.push_back(node.id);
   for (const auto preference = preference_in(context_.state); const auto name : preference.names())
     if (const auto* const node = context_.state.cluster().find(name);
         node && std::ranges::count(result.successors, node->id) > 0) {
@@ -145,7 +145,7 @@ std::string leader_preference::session_of(const member& node) const {
 /// Says what makes the node unfit to lead, as the rest of a sentence about it. Empty if nothing does.
 std::string leader_preference::health_problem(const member& node, const resp::cluster_status& status) const {
   const auto& report = node.last_report;
-  if (node.role != "voter" && node.condition.is_reachable())
+  if (node.role != resp::member_role::voter && node.condition.is_reachable())
     return "is not a voter yet";
   if (node.condition.leadership() != leader_rule::fit)
     return std::string(node.condition.description());

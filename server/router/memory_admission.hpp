@@ -3,7 +3,7 @@
 // Decides on the leader which writes fit into memory. See server/docs/design/exhaustion.md.
 
 #include "server/replication/write_screen.hpp"
-#include "server/router/monitoring/cluster_monitor.hpp"
+#include "server/router/member_table.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -16,7 +16,7 @@ namespace troupe::router {
 /// capacity by one cheap entry.
 class memory_admission {
  public:
-  memory_admission(const context& node, const cluster_monitor& members) : context_(node), members_(members) {}
+  memory_admission(const context& node, const member_table& members) : context_(node), members_(members) {}
 
   /// Measures this node's memory and data. Call after entries have been applied, and not during a trial.
   void measure();
@@ -37,7 +37,7 @@ class memory_admission {
   std::uint64_t room() const;
 
   const context& context_;
-  const cluster_monitor& members_;
+  const member_table& members_;
   std::uint64_t data_bytes_ = 0;
   std::uint64_t spare_bytes_ = 0;
   bool is_exhausted_ = false;

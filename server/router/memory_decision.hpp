@@ -35,4 +35,13 @@ constexpr memory_decision decide(const shortage_facts& facts) {
   return must_halt && !facts.is_admitted_by_self ? memory_decision::halt : memory_decision::apply;
 }
 
+/// Why entries wait for memory; see `memory_guard`.
+enum class memory_pause : unsigned char {
+  none,
+  preparing, ///< for a reload: other work on the old state ends first
+  saving,    ///< the snapshot for a reload is being written
+  loading,
+  halted, ///< the data does not fit, and no reload helps
+};
+
 } // namespace troupe::router

@@ -30,13 +30,13 @@ std::uint64_t expected_growth(const raft::entry& entry) {
 } // namespace
 
 bool memory_guard::admit(const raft::entry& entry) {
-  set_pause(choose_pause(entry));
-  return context_.pause == memory_pause::none;
+  carry_out(decide_on(entry));
+  return !is_paused();
 }
 
 void memory_guard::retry(const raft::entry& entry) {
-  if (context_.pause == memory_pause::halted && !state_.loading())
-    set_pause(choose_pause(entry));
+  if (pause_ == memory_pause::halted && !state_.loading())
+    carry_out(decide_on(entry));
 }
 
 bool memory_guard::admit_chunk() {
@@ -45,10 +45,10 @@ bool memory_guard::admit_chunk() {
   const auto& [snapshot, loaded_bytes] = *state_.loading();
   const bool is_nearly_done = loaded_bytes >= snapshot->data->size() / 100 * 99; // the rest fits the reserve
   if (loaded_bytes > 0 && !is_nearly_done && ((is_exhausted() && budget_.is_depleted()) || is_hopeless()))
-    set_pause(memory_pause::halted);
-  else if (context_.pause == memory_pause::halted)
-    set_pause(memory_pause::none);
-  return context_.pause != memory_pause::halted;
+    halt();
+  else if (pause_ == memory_pause::halted)
+    resume();
+  return pause_ != memory_pause::halted;
 }
 
 std::optional<std::string> memory_guard::load_step() {
@@ -59,13 +59,13 @@ std::optional<std::string> memory_guard::load_step() {
   return error;
 }
 
-memory_pause memory_guard::choose_pause(const raft::entry& entry) {
+memory_decision memory_guard::decide_on(const raft::entry& entry) {
   if (shortage_ && budget_.level() < store::memory_level::critical)
     shortage_.reset();
   if (context_.is_catching_up && is_hopeless())
-    return memory_pause::halted;
+    return memory_decision::halt;
   if (!is_exhausted())
-    return memory_pause::none;
+    return memory_decision::apply;
   track_shortage();
   const auto growth = expected_growth(entry);
   if (growth > 0 || budget_.is_depleted()) { // give up all else first
@@ -73,10 +73,7 @@ memory_pause memory_guard::choose_pause(const raft::entry& entry) {
     while (is_exhausted() && state_.free_step()) {
     }
   }
-  const auto decision = is_exhausted() ? decide(examine(entry, growth)) : memory_decision::apply;
-  return decision == memory_decision::reload ? memory_pause::preparing
-         : decision == memory_decision::halt ? memory_pause::halted
-                                             : memory_pause::none;
+  return is_exhausted() ? decide(examine(entry, growth)) : memory_decision::apply;
 }
 
 shortage_facts memory_guard::examine(const raft::entry& entry, std::uint64_t growth) {
@@ -127,25 +124,46 @@ bool memory_guard::is_hopeless() const {
          budget_.level_after(all - held) == store::memory_level::exhausted;
 }
 
-void memory_guard::set_pause(memory_pause next) {
-  context_.pause = next;
-  if (next == memory_pause::halted)
-    members_.raise_peak(data_bytes());
-  if (next == memory_pause::preparing) {
-    shortage_->next_reload_at = never; // one that has not helped is not repeated
-    context_.host.log(
-        actors::log_level::warning,
-        fmt::format("out of memory, because the heap is fragmented: reloading the data at index {}",
-                    state_.applied().value));
-  } else if (next == memory_pause::halted && context_.now() >= next_error_line_at_) {
-    next_error_line_at_ = context_.now() + std::chrono::minutes(1);
-    context_.host.log(
-        actors::log_level::error,
-        fmt::format("out of memory: this node is halted. It applies no entry after index {}, but still "
-                    "stores them and votes. Restart it with more memory: the data that it has seen needs {} "
-                    "MB. `troupe-admin status` on another node tells what all of it needs",
-                    state_.applied().value, store::memory_needed_for(data_bytes()) / 1'000'000 + 1));
-  }
+void memory_guard::carry_out(memory_decision decision) {
+  if (decision == memory_decision::reload)
+    prepare_reload();
+  else if (decision == memory_decision::halt)
+    halt();
+  else
+    resume();
+}
+
+void memory_guard::halt() {
+  pause_ = memory_pause::halted;
+  members_.raise_peak(data_bytes());
+  if (context_.now() < next_error_line_at_)
+    return;
+  next_error_line_at_ = context_.now() + std::chrono::minutes(1);
+  context_.host.log(
+      actors::log_level::error,
+      fmt::format("out of memory: this node is halted. It applies no entry after index {}, but still "
+                  "stores them and votes. Restart it with more memory: the data that it has seen needs {} "
+                  "MB. `troupe-admin status` on another node tells what all of it needs",
+                  state_.applied().value, store::memory_needed_for(data_bytes()) / 1'000'000 + 1));
+}
+
+void memory_guard::prepare_reload() {
+  pause_ = memory_pause::preparing;
+  shortage_->next_reload_at = never; // one that has not helped is not repeated
+  context_.host.log(
+      actors::log_level::warning,
+      fmt::format("out of memory, because the heap is fragmented: reloading the data at index {}",
+                  state_.applied().value));
+}
+
+void memory_guard::begin_saving() {
+  pause_ = memory_pause::saving;
+  snapshots_.begin();
+}
+
+void memory_guard::begin_loading() {
+  pause_ = memory_pause::loading;
+  clients_.exports().on_snapshot_load();
 }
 
 /// The memory that this node's data takes. During a load, the rest of the snapshot is assumed to be like its
@@ -161,13 +179,13 @@ std::uint64_t memory_guard::data_bytes() const {
 
 /// A load halts only after its first chunk.
 bool memory_guard::has_abandoned_keys() const {
-  return context_.pause == memory_pause::halted && state_.loading() && state_.loading()->bytes == 0;
+  return pause_ == memory_pause::halted && state_.loading() && state_.loading()->bytes == 0;
 }
 
 /// A halted node has almost no memory left, but Raft needs some to store new entries. Its keys are of no use
 /// if the data exceeds its capacity, because only a restart can change that.
 bool memory_guard::should_abandon_keys() const {
-  if (context_.pause != memory_pause::halted || has_abandoned_keys())
+  if (pause_ != memory_pause::halted || has_abandoned_keys())
     return false;
   const auto data = std::max(data_bytes(), members_.peer_data_bytes()), capacity = budget_.data_capacity();
   // A small node is full before it reaches its capacity. While it catches up, no client holds the memory.
@@ -178,8 +196,8 @@ bool memory_guard::should_abandon_keys() const {
 bool memory_guard::has_work() const {
   if (should_abandon_keys())
     return true;
-  return (context_.pause == memory_pause::preparing || context_.pause == memory_pause::saving) &&
-         !state_.is_snapshotting() && !state_.is_hashing() && context_.responses.has_room();
+  return (pause_ == memory_pause::preparing || pause_ == memory_pause::saving) && !state_.is_snapshotting() &&
+         !state_.is_hashing() && context_.responses.has_room();
 }
 
 bool memory_guard::advance() {
@@ -195,20 +213,18 @@ bool memory_guard::advance() {
   if (!has_work() || clients_.reclaim_expired()) // a snapshot omits those keys, so their events would be lost
     return false;
   if (state_.begin_reload()) {
-    context_.pause = memory_pause::loading;
-    clients_.exports().on_snapshot_load();
-  } else if (context_.pause == memory_pause::preparing &&
+    begin_loading();
+  } else if (pause_ == memory_pause::preparing &&
              state_.applied() > state_.snapshots().last_snapshot().index) {
-    context_.pause = memory_pause::saving;
-    snapshots_.begin();
+    begin_saving();
   } else {
     context_.host.log(
         actors::log_level::warning,
         "cannot reload the data, because its snapshot has failed. If the disk is full, make room on it");
-    context_.pause = memory_pause::none;
+    resume();
     shortage_->next_reload_at = context_.now() + retry_interval;
   }
-  return context_.pause == memory_pause::loading;
+  return pause_ == memory_pause::loading;
 }
 
 } // namespace troupe::router

@@ -13,14 +13,19 @@ namespace troupe::router {
 /// fragmented, the node reloads: it writes a snapshot, frees its keys, and loads that snapshot. If the data
 /// does not fit, the node halts: it keeps storing and voting, but applies nothing.
 ///
-/// A reload skips no entry, so clients, subscriptions and pending requests all stay. The phase is in
-/// `context::pause`.
+/// A reload skips no entry, so clients, subscriptions and pending requests all stay.
 class memory_guard {
  public:
-  memory_guard(context& node, state_machine& state, snapshot_scheduler& snapshots, client_service& clients,
-               const replication::timekeeper& time, cluster_monitor& members)
+  memory_guard(const context& node, state_machine& state, snapshot_scheduler& snapshots,
+               client_service& clients, const replication::timekeeper& time, member_table& members)
       : context_(node), state_(state), snapshots_(snapshots), clients_(clients), time_(time),
         members_(members) {}
+
+  memory_pause pause() const { return pause_; }
+  bool is_paused() const { return pause_ != memory_pause::none; }
+  /// Ends any pause. Call when a snapshot arrives, and when one has been loaded: it replaces the state that
+  /// the pause was about.
+  void resume() { pause_ = memory_pause::none; }
 
   /// Returns whether the next entry may be applied. If not, a pause has begun.
   bool admit(const raft::entry& entry);
@@ -47,7 +52,7 @@ class memory_guard {
   };
 
   bool is_exhausted() const { return budget_.level() == store::memory_level::exhausted; }
-  memory_pause choose_pause(const raft::entry& entry);
+  memory_decision decide_on(const raft::entry& entry);
   shortage_facts examine(const raft::entry& entry, std::uint64_t growth);
   void track_shortage();
   bool is_fragmented();
@@ -55,15 +60,22 @@ class memory_guard {
   bool has_abandoned_keys() const;
   bool should_abandon_keys() const;
   std::uint64_t data_bytes() const;
-  void set_pause(memory_pause next);
+  void carry_out(memory_decision decision);
 
-  context& context_;
+  // Only these transitions and `resume` change `pause_`.
+  void halt();
+  void prepare_reload();
+  void begin_saving();
+  void begin_loading();
+
+  const context& context_;
   state_machine& state_;
   snapshot_scheduler& snapshots_;
   client_service& clients_;
   const replication::timekeeper& time_;
-  cluster_monitor& members_;
+  member_table& members_;
   store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
+  memory_pause pause_ = memory_pause::none;
   std::optional<shortage> shortage_;
   std::int64_t loaded_heap_bytes_ = 0; ///< what the chunks of the current snapshot have allocated
   instant next_error_line_at_;         ///< limits the log

@@ -46,7 +46,7 @@ struct options {
   /// How long a node in `preferred-leaders` must have been healthy before it takes over. Lowered for chaos
   /// runs.
   duration preferred_leader_delay = std::chrono::seconds(10);
-  /// The highest cluster version that this node supports. Lowered to simulate an older binary.
+  /// The highest cluster version that this node supports. Raised to simulate an upgrade.
   std::uint32_t max_cluster_version = store::latest_cluster_version;
   /// The size of the chunks in which a slot moves. Lowered to simulate large slots with little data.
   std::size_t slot_chunk_bytes = 256 << 10;

@@ -169,7 +169,7 @@ void snapshot_scheduler::on_part_written(const actors::snapshot_written& respons
   if (auto snapshot = state_.snapshots().on_part_written(response)) {
     on_stored();
     context_.out.snapshot = std::move(snapshot);
-    members_.on_snapshot_ended(true);
+    monitor_.on_snapshot_ended(true);
   } else if (was_snapshotting && !state_.is_snapshotting()) {
     if (!response.is_out_of_space)
       context_.host.log(
@@ -179,7 +179,7 @@ void snapshot_scheduler::on_part_written(const actors::snapshot_written& respons
               "snapshot and its log, which grows until a snapshot succeeds. Please report this bug",
               response.staged.last_index.value, state_.snapshots().verification_error().value()));
     on_failed();
-    members_.on_snapshot_ended(false);
+    monitor_.on_snapshot_ended(false);
   }
   update();
 }

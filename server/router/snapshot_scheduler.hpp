@@ -3,6 +3,7 @@
 // Decides when this node takes a snapshot, and writes it in steps. See server/docs/design/storage.md.
 
 #include "server/replication/write_forwarder.hpp"
+#include "server/router/monitoring/cluster_monitor.hpp"
 #include "server/router/monitoring/disk_monitor.hpp"
 
 namespace troupe::router {
@@ -12,8 +13,8 @@ namespace troupe::router {
 class snapshot_scheduler {
  public:
   snapshot_scheduler(const context& node, state_machine& state, replication::write_forwarder& writes,
-                     cluster_monitor& members, disk_monitor& disk)
-      : context_(node), state_(state), writes_(writes), members_(members), disk_(disk) {}
+                     member_table& members, cluster_monitor& monitor, disk_monitor& disk)
+      : context_(node), state_(state), writes_(writes), members_(members), monitor_(monitor), disk_(disk) {}
 
   /// Takes a snapshot without waiting for this node's turn, as BGSAVE asks.
   void request() {
@@ -83,7 +84,8 @@ class snapshot_scheduler {
   const context& context_;
   state_machine& state_;
   replication::write_forwarder& writes_;
-  cluster_monitor& members_;
+  member_table& members_;
+  cluster_monitor& monitor_;
   disk_monitor& disk_;
   attempt last_;                   ///< the newest stored snapshot
   std::optional<attempt> current_; ///< set while a snapshot is in progress

@@ -102,7 +102,7 @@ std::string check_interrupted_copy(virtual_disk& backup, random_source& rng) {
 }
 
 restored_backup back_up(recovery::replayed_state& state, std::string expected, random_source& rng) {
-  const auto view = state.take_backup();
+  const auto view = state.take_backup(next_cluster_version);
   restored_backup result{virtual_disk({rng.below(UINT64_MAX), 0}), view.header, std::move(expected)};
   recovery::write_backup(result.files, view.header, *view.data);
   return result;
@@ -145,7 +145,9 @@ std::vector<std::string> run_new_cluster(const server_cluster& old, restored_bac
                                          random_source& rng) {
   const auto age = std::chrono::ceil<std::chrono::milliseconds>(old.now() - instant{});
   server_cluster cluster({.seed = rng.below(UINT32_MAX),
-                          .server = {.origin = cluster_origin::restore, .wall_clock_offset = age},
+                          .server = {.origin = cluster_origin::restore,
+                                     .version = old.settings().upgraded_version,
+                                     .wall_clock_offset = age},
                           .backup = std::make_shared<restored_backup>(std::move(backup))});
   const command write{"DEL", "probe"}; // accepted above maxmemory
   cluster.execute(write, cluster.ids().front(), uniform(rng, 1ms, 500ms));

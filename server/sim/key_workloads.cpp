@@ -270,10 +270,8 @@ void check_transactions(workload_context& context) {
 }
 
 task run_watch(conversation self) {
-  constexpr std::uint32_t first_version_with_absent_keys = 3;
   auto& cluster = self.context.cluster;
-  if (!cluster.running(self.node) ||
-      cluster.state(self.node).cluster().version() < first_version_with_absent_keys)
+  if (!cluster.running(self.node))
     co_return;
   const auto key = fmt::format("watched {}", self.rng.below(3));
   redis_client watcher(cluster, self.node);

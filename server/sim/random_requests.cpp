@@ -230,9 +230,7 @@ class request_source {
 server_settings random_settings(random_source& rng) {
   server_settings settings;
   settings.timeouts.request = one_of(rng, {1'000ms, 2'000ms, 5'000ms});
-  settings.version = rng.bernoulli(0.85)
-                         ? store::latest_cluster_version
-                         : 1 + static_cast<std::uint32_t>(rng.below(store::latest_cluster_version));
+  settings.upgraded_version = rng.bernoulli(0.85) ? settings.version : next_cluster_version;
   settings.max_memory = rng.bernoulli(0.2) ? rng.below(4'000) : 0;
   settings.snapshot_after_bytes = std::size_t{2'000} << rng.below(7);
   settings.snapshot_chunk_bytes = one_of<std::size_t>(rng, {200, 2'000, 128 << 10});
@@ -394,7 +392,7 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
       settings.origin == members ? 0 : std::min(setup.replicas, one_of<std::size_t>(rng, {3, 5}));
   constexpr std::uint64_t slow_script_rng_stream = 320;
   if (random_source choice(plan.seed, slow_script_rng_stream);
-      choice.bernoulli(0.15) && settings.version == store::latest_cluster_version) {
+      choice.bernoulli(0.15) && settings.version == settings.upgraded_version) {
     settings.scripts_take_time = true;
     settings.max_script_time_ms =
         one_of<std::uint64_t>(choice, {300, 300, 2'000}); // an election fits into 2 s

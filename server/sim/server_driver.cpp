@@ -122,7 +122,7 @@ class server_driver final : public cluster_driver {
       return {};
     if (rng.bernoulli(0.1))
       return check_slow_uplink(cluster_, rng);
-    if (rng.bernoulli(0.1) && version() > 1) // it needs Pub/Sub and blocking commands
+    if (rng.bernoulli(0.1))
       return check_short_memory(cluster_, rng);
     if (!suits_bulk_job() || !rng.bernoulli(0.25))
       return {};
@@ -178,10 +178,8 @@ class server_driver final : public cluster_driver {
   /// The default window would need a job of megabytes, and a tiny one holds a single write.
   bool suits_bulk_job() const {
     const auto size = cluster_.settings().write_window.max_size;
-    return size >= 8'000 && size < resp::window_limits{}.min_size &&
-           version() >= cluster::flow_control_version;
+    return size >= 8'000 && size < resp::window_limits{}.min_size;
   }
-  std::uint32_t version() const { return cluster_.state(cluster_.ids().front()).cluster().version(); }
 
   /// A node that has halted stores all entries, but applies them only at its next attempt.
   bool have_all_applied() const {

@@ -97,11 +97,12 @@ void server_nodes::upgrade_from(replica_id target) {
     return;
   auto nodes = cluster_.ids();
   std::rotate(nodes.begin(), nodes.begin() + target.value, nodes.end());
-  const auto node = std::ranges::find_if(
-      nodes, [this](replica_id id) { return cluster_.version_of(id) < store::latest_cluster_version; });
+  const auto node = std::ranges::find_if(nodes, [this](replica_id id) {
+    return cluster_.version_of(id) < cluster_.settings().upgraded_version;
+  });
   if (node == nodes.end())
     return;
-  cluster_.set_version(*node, store::latest_cluster_version);
+  cluster_.set_version(*node, cluster_.settings().upgraded_version);
   if (!cluster_.is_alive(*node))
     return;
   cluster_.shut_down(*node);
@@ -130,7 +131,8 @@ void server_nodes::lose_disk(replica_id node) {
   cluster_.crash(node);
   cluster_.wipe(node);
   if (!cluster_.is_founding())
-    cluster_.set_version(node, store::latest_cluster_version); // the cluster may not accept an older one
+    cluster_.set_version(node,
+                         cluster_.settings().upgraded_version); // the cluster may not accept an older one
   cluster_.start(node);
 }
 
@@ -170,7 +172,7 @@ task server_nodes::replace(replica_id node) {
 /// shards would not find one whose nodes have all changed their names.
 bool server_nodes::may_replace_several() const {
   return !cluster_.place().shard && std::ranges::all_of(cluster_.ids(), [this](replica_id id) {
-    return cluster_.version_of(id) == store::latest_cluster_version;
+    return cluster_.version_of(id) == cluster_.settings().upgraded_version;
   });
 }
 

@@ -15,22 +15,12 @@ namespace {
 /// In entries. A divergence usually lasts, so a sample need not follow each entry.
 constexpr std::uint64_t checksum_interval = 24;
 
-/// The version that a node must support to decode the message.
-std::uint32_t required_version(const cluster::link_event& event) {
-  if (const auto* const received = std::get_if<raft::received>(&event))
-    return std::holds_alternative<confirm_request>(received->message) ? cluster::confirm_request_version : 0;
-  const auto* const received = std::get_if<cluster::from_peer>(&event);
-  return received && std::holds_alternative<cluster::progress_request>(received->message)
-             ? cluster::flow_control_version
-             : 0;
-}
-
 } // namespace
 
 server_process::server_process(server_cluster& cluster, virtual_node& node)
     : cluster_(cluster), node_(node), machine_(cluster.machines_.at(node.id.value)),
       session_(fmt::format("{}{}.{}", cluster.session_prefix_, node.id.value, node.incarnation)),
-      link_(cluster.peers_, node.id, machine_.name, machine_.version,
+      link_(cluster.peers_, node.id, machine_.name,
             {.on_event = std::bind_front(&server_process::on_link_event, this),
              .on_rejoin_response =
                  [this](const cluster::rejoin_response& response) {
@@ -212,9 +202,6 @@ void server_process::on_link_event(cluster::link_event event) {
 }
 
 void server_process::deliver(cluster::link_event event) {
-  if (machine_.version < required_version(event))
-    cluster_.add_violation(fmt::format("an older node gets no newer message: {} has version {}",
-                                       machine_.name, machine_.version));
   router_inputs_ += std::holds_alternative<raft::received>(event) ? 0 : 1;
   if (const auto* const received = std::get_if<raft::received>(&event)) {
     cluster_.stickiness_checker().on_receive(node_.member, *received);

@@ -96,7 +96,7 @@ void server_process::on_bootstrap_response(const std::string& address,
                                            const cluster::bootstrap_response& response) {
   const auto* const existing = std::get_if<cluster::cluster_exists>(&response.answer);
   if (existing && existing->refusal.ends_with("upgrade it first") && !server_) { // as an operator would
-    machine_.version = store::latest_cluster_version;
+    machine_.version = cluster_.settings().upgraded_version;
     return restart();
   }
   for (auto& entry : contacts_)

@@ -57,7 +57,7 @@ class redis_server final : public target {
         return 1;
       return one_of<std::uint64_t>(rng, {0, 0, 0, 1});
     case fault_kind::upgrade:
-      return settings_of(plan).version == store::latest_cluster_version ? 0 : 4 * plan.setup.replicas;
+      return settings_of(plan).version == settings_of(plan).upgraded_version ? 0 : 4 * plan.setup.replicas;
     case fault_kind::crash:
     case fault_kind::partition:
     case fault_kind::one_way:
@@ -80,13 +80,13 @@ class redis_server final : public target {
     const auto start = fmt::format("{}, {} listed", origins.at(static_cast<std::size_t>(server.origin)),
                                    listed_node_count(server, plan.setup.replicas));
     return fmt::format(
-        "{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
+        "{} servers ({}); {} faults and {} requests in {:.3f} s\n"
         "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}, {} reads\n"
         "network latency {} to {} us, storage latency {} us; snapshot after {} bytes{}{}{}",
-        plan.setup.replicas, start, server.version, plan.faults.size(), plan.requests.size(),
-        in_seconds(plan.fault_phase), in_seconds(server.timeouts.election),
-        in_seconds(server.timeouts.heartbeat), in_seconds(server.timeouts.request), server.max_memory,
-        to_string(server.read_consistency), plan.setup.network.delay.count() / 1000,
+        plan.setup.replicas, start, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
+        in_seconds(server.timeouts.election), in_seconds(server.timeouts.heartbeat),
+        in_seconds(server.timeouts.request), server.max_memory, to_string(server.read_consistency),
+        plan.setup.network.delay.count() / 1000,
         (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
         plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes,
         server.scripts_take_time ? "; scripts take time" : "",

@@ -42,13 +42,17 @@ struct virtual_memory {
   bool is_fragmented = false; ///< gaps deplete the budget, until the node loads a snapshot
 };
 
+/// A made-up version, with which simulations and tests rehearse an upgrade.
+inline constexpr std::uint32_t next_cluster_version = store::latest_cluster_version + 1;
+
 /// The configuration of every server in a server_cluster. Sizes are in bytes.
 struct server_settings {
   router::server_timeouts timeouts{};
   cluster_origin origin = cluster_origin::members;
   std::uint32_t version = store::latest_cluster_version; ///< the cluster version that nodes support at first
-  std::uint64_t max_memory = 0;                          ///< 0: unlimited
-  std::uint64_t max_request_memory = 0;                  ///< 0: the default
+  std::uint32_t upgraded_version = version; ///< the one that they support after an `upgrade` fault
+  std::uint64_t max_memory = 0;             ///< 0: unlimited
+  std::uint64_t max_request_memory = 0;     ///< 0: the default
   /// The memory of the first node; each further one has a megabyte more. 0: unknown, so no limit is derived.
   std::uint64_t node_memory = 0;
   std::size_t min_view_allowance = 32 << 20; ///< see router::options

@@ -68,9 +68,8 @@ virtual_link::connection_ends::connection_ends(virtual_link& link, replica_id pe
           link.callbacks_.is_suspended) {}
 
 virtual_link::virtual_link(peer_connections& connections, replica_id node, std::string name,
-                           std::uint32_t version, callbacks handlers)
+                           callbacks handlers)
     : connections_(connections), cluster_(connections.cluster), node_(node), name_(std::move(name)),
-      version_(version),
       callbacks_(std::move(handlers)), process_{++connections.last_incarnation, cluster_.now()} {
   connections_.links[node_] = this;
 }
@@ -103,20 +102,20 @@ void virtual_link::transmit(replica_id node, Frame message) {
   const auto path = connect(node);
   const auto size = bytes.size();
   auto& ends = ends_with(node);
-  ends.flow.on_queued(size);
+  ends.monitor.on_queued(size);
   if (const auto* const raft = std::get_if<peer::raft_frame>(&whole))
-    ends.flow.on_raft_message(raft->message);
+    ends.monitor.on_raft_message(raft->message);
   ends.queue.push(size,
                   [this, path, type = type_of(whole), data = std::move(bytes)](send_queue::position sent) {
                     sent.partial_bytes > 0 ? send_piece(path, sent) : send_last_piece(path, sent, type, data);
                   });
 }
 
-/// Sends bytes that complete no frame, except perhaps an echo with this time.
-void virtual_link::send_piece(const route& path, send_queue::position sent, std::optional<instant> echo) {
-  const auto deliver = [&connections = connections_, path, sent, echo] {
+/// Sends bytes that complete no frame, except perhaps an echo.
+void virtual_link::send_piece(const route& path, send_queue::position sent, bool is_echo) {
+  const auto deliver = [&connections = connections_, path, sent, is_echo] {
     if (auto* const receiver = receiver_of(connections, path))
-      receiver->on_bytes(path, sent, echo);
+      receiver->on_bytes(path, sent, is_echo);
   };
   if (!connections_.network.send_unrecorded(connection(node_, path.to).data, deliver))
     disconnect(path.to);
@@ -182,13 +181,13 @@ void virtual_link::probe(replica_id node, connection_ends& ends) {
   const auto now = cluster_.now();
   if (receiver_of(connections_, *ends.outbound) == nullptr)
     return close(node);
-  if (ends.flow.check_silence(now, stream_network::tcp_timeout))
+  if (ends.monitor.check_silence(now, stream_network::tcp_timeout))
     return reset_connection(node);
   std::string bytes;
   peer::append_frame(bytes, peer::echo{now});
-  ends.flow.on_queued(bytes.size());
-  ends.queue.push(bytes.size(), [this, now, path = connect(node)](send_queue::position sent) {
-    send_piece(path, sent, sent.partial_bytes == 0 ? std::optional(now) : std::nullopt);
+  ends.monitor.on_queued(bytes.size());
+  ends.queue.push(bytes.size(), [this, path = connect(node)](send_queue::position sent) {
+    send_piece(path, sent, sent.partial_bytes == 0);
   });
 }
 
@@ -234,26 +233,27 @@ virtual_link* virtual_link::receiver_of(const peer_connections& connections, con
   return is_open ? found->second : nullptr;
 }
 
-/// Tells the flow monitor what has arrived, and answers. A suspended node counts these bytes with later ones.
-void virtual_link::on_bytes(const route& path, send_queue::position arrived, std::optional<instant> echo) {
+/// Tells the connection's monitor what has arrived, and answers. A suspended node counts these bytes with
+/// later ones.
+void virtual_link::on_bytes(const route& path, send_queue::position arrived, bool is_echo) {
   if (callbacks_.is_suspended() || !cluster_.is_alive(node_))
     return;
   auto& ends = ends_with(path.from);
   if (std::exchange(ends.inbound_dial, path.dial) != path.dial) {
-    ends.flow.on_accepted(path.uses_receipts);
+    ends.monitor.on_accepted();
     ends.read_offset = 0;
   }
   const auto bytes = arrived.offset - std::exchange(ends.read_offset, arrived.offset);
-  const auto result = ends.flow.on_read(bytes, arrived.partial_bytes, cluster_.now());
-  if (echo)
-    reply(path, [node = node_, echo](virtual_link& sender) { sender.ends_with(node).flow.on_echo(*echo); });
+  const auto result = ends.monitor.on_read(bytes, arrived.partial_bytes, cluster_.now());
+  if (is_echo)
+    reply(path, [node = node_](virtual_link& sender) { sender.ends_with(node).monitor.on_echo(); });
   if (result.reply)
     reply(path, [node = node_, member = cluster_.member_of(node_),
                  receipt = *result.reply](virtual_link& sender) {
-      if (sender.ends_with(node).flow.on_receipt(receipt, sender.cluster_.now()) && member != no_replica)
+      if (sender.ends_with(node).monitor.on_receipt(receipt, sender.cluster_.now()) && member != no_replica)
         sender.callbacks_.on_event(raft::link_progress{member, raft::progress_kind::reported});
     });
-  if (result.is_progress && uses_receipts(version_))
+  if (result.is_progress)
     callbacks_.on_event(raft::link_progress{path.member, raft::progress_kind::arriving});
 }
 
@@ -369,9 +369,8 @@ virtual_link::route virtual_link::connect(replica_id to) {
                           .sender = process_.incarnation,
                           .receiver = receiver.process_.incarnation,
                           .resets = shared.resets,
-                          .dial = ++shared.dials,
-                          .uses_receipts = uses_receipts(std::min(version_, receiver.version_))};
-    ends.flow.on_connected(ends.outbound->uses_receipts);
+                          .dial = ++shared.dials};
+    ends.monitor.on_connected();
   }
   ends.outbound->member = cluster_.member_of(node_); // a node may get its id after it has dialed
   return *ends.outbound;

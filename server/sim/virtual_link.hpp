@@ -1,11 +1,11 @@
 #pragma once
 // The peer connections of simulated servers. Messages travel as the frames of server/peer/frames.hpp.
 // Handshakes and address discovery are not simulated: a message reaches the node that has the receiver's id.
-// Each link does ask its `identity_guard`s; see member_copies.hpp. It also drives a `flow_monitor` for each
-// peer, as the real transport does.
+// Each link does ask its `identity_guard`s; see member_copies.hpp. It also drives a `connection_monitor` for
+// each peer, as the real transport does.
 
 #include "server/cluster/cluster_link.hpp"
-#include "server/cluster/flow_monitor.hpp"
+#include "server/cluster/connection_monitor.hpp"
 #include "server/cluster/identity_guard.hpp"
 #include "server/sim/send_queue.hpp"
 #include "server/sim/site.hpp"
@@ -16,9 +16,6 @@
 namespace troupe::testkit {
 
 class virtual_link;
-
-/// Whether a node that supports this cluster version sends and understands receipts. Release 0.4.0 does not.
-constexpr bool uses_receipts(std::uint32_t version) { return version >= 5; }
 
 /// The names and peer addresses of the first `count` nodes, sorted by name.
 std::vector<cluster::listed_member> initial_cluster(const site& place, std::size_t count);
@@ -62,8 +59,7 @@ class virtual_link final : public cluster::cluster_link {
     std::function<bool()> is_suspended;
   };
 
-  virtual_link(peer_connections& connections, replica_id node, std::string name, std::uint32_t version,
-               callbacks handlers);
+  virtual_link(peer_connections& connections, replica_id node, std::string name, callbacks handlers);
   /// Closes the connections. What has left the send queues still arrives.
   ~virtual_link() override;
   virtual_link(const virtual_link&) = delete;
@@ -108,13 +104,12 @@ class virtual_link final : public cluster::cluster_link {
     replica_id member;   ///< the sender's id in Raft
     cluster::incarnation_id sender = 0, receiver = 0;
     std::uint64_t resets = 0, dial = 0;
-    bool uses_receipts = false;
   };
   /// This node's ends of its two connections with another.
   struct connection_ends {
     connection_ends(virtual_link& link, replica_id peer);
 
-    cluster::flow_monitor flow;
+    cluster::connection_monitor monitor;
     send_queue queue;
     std::optional<route> outbound; ///< empty while that connection is closed
     std::uint64_t inbound_dial = 0, read_offset = 0;
@@ -122,12 +117,12 @@ class virtual_link final : public cluster::cluster_link {
 
   template <class Frame>
   void transmit(replica_id node, Frame message);
-  void send_piece(const route& path, send_queue::position sent, std::optional<instant> echo = {});
+  void send_piece(const route& path, send_queue::position sent, bool is_echo = false);
   void send_last_piece(const route& path, send_queue::position sent, std::string_view type,
                        std::string_view bytes);
   void probe(replica_id node, connection_ends& ends);
   static virtual_link* receiver_of(const peer_connections& connections, const route& path);
-  void on_bytes(const route& path, send_queue::position arrived, std::optional<instant> echo = {});
+  void on_bytes(const route& path, send_queue::position arrived, bool is_echo = false);
   void reply(const route& path, std::function<void(virtual_link& sender)> on_arrival);
   void receive(replica_id node, replica_id member, std::string_view bytes);
   void admit(replica_id member, cluster::incarnation_id incarnation);
@@ -145,7 +140,6 @@ class virtual_link final : public cluster::cluster_link {
   virtual_cluster& cluster_;
   replica_id node_;
   std::string name_;
-  std::uint32_t version_;
   callbacks callbacks_;
   std::map<replica_id, connection_ends> ends_; ///< by node
   cluster::identity_guard::process process_;

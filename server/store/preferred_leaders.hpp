@@ -22,7 +22,7 @@ class preferred_leaders {
  public:
   preferred_leaders(const cluster::cluster_state& cluster, const replicated_settings& settings);
 
-  /// Returns the listed names, the most preferred first. There are none before `preferred_leaders_version`.
+  /// Returns the listed names, the most preferred first.
   const std::vector<std::string_view>& names() const { return names_; }
   /// Returns the end of the pause that follows an operator's transfer.
   wall_time pause_end() const;

@@ -32,10 +32,6 @@ inline constexpr std::string_view preferred_leaders_setting = "preferred-leaders
 /// list, so loading a snapshot does not.
 inline constexpr std::string_view leader_backoff_prefix = "preferred-leaders backoff ";
 
-/// Returns the cluster version from which a change may be made. Older nodes store any setting, so it is the
-/// proposing node that must check this.
-std::uint32_t required_version(const cluster::setting& change);
-
 /// The event classes in Redis's order. `A` is an alias for the first ten.
 inline constexpr std::string_view event_letters = "g$lshzxetdnKEm";
 inline constexpr std::string_view all_event_letters = event_letters.substr(0, 10);

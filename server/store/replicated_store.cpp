@@ -184,7 +184,8 @@ void replicated_store::load_snapshot(raft::snapshot_reader& parsed) {
   keyspace_.set_unix_offset(cluster_.unix_offset());
   // A reload can take a snapshot before the first session has pinned the version.
   const auto has_session = [](const cluster::member& node) { return !node.session.empty(); };
-  const bool is_pinned = cluster_.version() > 1 || std::ranges::any_of(cluster_.members(), has_session);
+  const bool is_pinned = cluster_.version() > cluster::initial_cluster_version ||
+                         std::ranges::any_of(cluster_.members(), has_session);
   keyspace_.use_version(is_pinned ? cluster_.version() : keyspace_.supported_version());
   keyspace_.load_snapshot(snapshot.keys);
 }

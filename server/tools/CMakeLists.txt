@@ -7,7 +7,7 @@ troupe_library(troupe_live
   PUBLIC troupe_transactions)
 
 add_executable(troupe-server-tools
-  background_load.cpp failover_client.cpp live_command.cpp main.cpp)
+  background_load.cpp chaos_command.cpp failover_client.cpp live_command.cpp main.cpp)
 target_link_libraries(troupe-server-tools
   PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_resp_client troupe_server_sim
           troupe_options)

@@ -2,11 +2,10 @@
 // troupe-trace are built without it, and share their subcommands with this program.
 
 #include "app/check/command.hpp"
-#include "app/sim/commands/chaos.hpp"
 #include "app/trace/command.hpp"
 #include "server/actors/traced_payload.hpp"
-#include "server/sim/server_chaos.hpp"
 #include "server/sim/trace_replay.hpp"
+#include "server/tools/chaos_command.hpp"
 #include "server/tools/live_command.hpp"
 
 namespace troupe::tools {
@@ -21,7 +20,7 @@ int run_server_tools(int argc, char** argv) {
   int chaos_status = 0;
   auto check_status = check::check_passed;
   auto html_status = trace_app::success;
-  sim::add_chaos_command(app, chaos_status, &testkit::chaos::server_target());
+  add_chaos_command(app, chaos_status);
   add_live_command(app, check_status);
   check::add_trace_command(app, check_status);
   check::add_log_command(app, check_status, trace::pack_log_payload);

@@ -40,13 +40,6 @@ TEST_CASE("troupe-sim drill: prints one line per passing drill") {
   CHECK(result.err.empty());
 }
 
-TEST_CASE("troupe-sim drill: the old spelling of the subcommand still works") {
-  const temp_directory dir;
-  const auto result = simulator(dir, {"scenario", dir.write("good.txt", good)}).finish();
-  CHECK(result.status == 0);
-  CHECK(result.out == "ok      good: All is well\n");
-}
-
 TEST_CASE("troupe-sim drill: continues after a failed drill") {
   const temp_directory dir;
   const auto path = dir.write("bad.txt", bad);

@@ -30,7 +30,7 @@ int main(int argc, char** argv) {
   return app::run_program("troupe-sim", 2, [&] {
     CLI::App parser("", "troupe-sim");
     int status = 0;
-    sim::add_chaos_command(parser, status, nullptr, run_with_oversized_request);
+    sim::add_chaos_command(parser, status, run_with_oversized_request);
     std::string subcommand = "chaos";
     std::vector<char*> arguments(argv, argv + argc);
     arguments.insert(arguments.begin() + 1, subcommand.data());

@@ -217,9 +217,7 @@ TEST_CASE("troupe-replica passes chaos runs as a foreign process, also with rest
   const std::vector<std::string> chaos{"chaos", "--replica", TROUPE_REPLICA, "--seed", "1", "--runs", "4"};
   auto durable = chaos;
   durable.insert(durable.end(), {"--durable", "--faults", "crash,duplicate,partition"});
-  auto old_spelling = durable;
-  old_spelling.back() = "restart,duplicate,partition";
-  for (const auto& arguments : {chaos, durable, old_spelling}) {
+  for (const auto& arguments : {chaos, durable}) {
     const auto result = simulator(dir, arguments).finish();
     CAPTURE(result.out);
     CHECK(result.status == 0);

@@ -108,7 +108,7 @@ TEST_CASE("troupe-replica: refuses the log of another state machine, and leaves 
   const auto before = contents();
   replica_process replica(sim.arguments);
   CHECK(replica.wait() == 2);
-  CHECK(replica.err().find("or by troupe-replica 0.2.0 or older") != std::string::npos);
+  CHECK(replica.err().find("was written by troupe-server") != std::string::npos);
   CHECK(contents() == before);
 }
 

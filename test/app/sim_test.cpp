@@ -335,12 +335,11 @@ TEST_CASE("chaos prints a summary, and every event with --verbose") {
   CHECK(contains(verbose_run.err(), "seed 1: hash "));
 }
 
-TEST_CASE("chaos accepts --shrink-reruns and its old spelling") {
+TEST_CASE("chaos accepts --shrink-reruns") {
   const temp_directory dir;
-  for (const char* spelling : {"--shrink-reruns", "--shrink-trials"}) {
-    simulator search(dir, {"chaos", "--seed", "1", "--runs", "1", "--for", "1", "--shrink", spelling, "5"});
-    CHECK(search.wait() == 0);
-  }
+  simulator search(dir,
+                   {"chaos", "--seed", "1", "--runs", "1", "--for", "1", "--shrink", "--shrink-reruns", "5"});
+  CHECK(search.wait() == 0);
 }
 
 TEST_CASE("a fail fraction outside the tests object causes a warning") {

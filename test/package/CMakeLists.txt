@@ -1,7 +1,7 @@
 # A downstream project that links the installed libraries, into programs and into plugins.
 cmake_minimum_required(VERSION 3.22)
 project(troupe_user LANGUAGES CXX)
-find_package(Troupe 0.7 REQUIRED)
+find_package(Troupe 0.8 REQUIRED)
 
 # Compiles NAME.cpp once, for the program NAME and for libNAME_plugin.so.
 function(add_program_and_plugin name library)

@@ -42,7 +42,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     virtual_network.cpp
     chaos/replica_target.cpp
   PUBLIC troupe_course troupe_history troupe_actors troupe_raft_invariants)
-target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${troupe_version}")
 
 # Parser and runner for the drill language, which controls a cluster message by message.
 troupe_library(troupe_drills PRECOMPILE caf

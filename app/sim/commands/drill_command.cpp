@@ -89,23 +89,6 @@ int run_drill_files(drill_arguments arguments) {
   return passed ? 0 : 1;
 }
 
-CLI::App* add_drill_subcommand(CLI::App& app, const std::string& name, int& status) {
-  const auto arguments = std::make_shared<drill_arguments>();
-  auto* command = app.add_subcommand(name, "Runs drills that control a cluster message by message");
-  command->footer("Example: troupe-sim drill --verbose test/drills/figure-7.txt\nExit status: 0 if all "
-                  "expectations were met, 1 if one was not, 2 for bad input.");
-  command
-      ->add_option("file", arguments->files,
-                   "Drill files (see docs/drills.md); - runs each line of standard input as it arrives")
-      ->required();
-  command->add_flag("--verbose", arguments->verbose, "Print every statement, message and role change");
-  command->add_option("--trace", arguments->trace, "Write a message trace, for troupe-trace")
-      ->type_name("FILE");
-  command->add_option("--html", arguments->html, "Write an HTML report")->type_name("FILE");
-  command->callback([arguments, &status] { status = run_drill_files(*arguments); });
-  return command;
-}
-
 } // namespace
 
 std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::string& command,
@@ -125,8 +108,19 @@ std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::
 }
 
 void add_drill_command(CLI::App& app, int& status) {
-  add_drill_subcommand(app, "drill", status);
-  add_drill_subcommand(app, "scenario", status)->group(""); // the spelling of 0.4.0, hidden from --help
+  const auto arguments = std::make_shared<drill_arguments>();
+  auto* command = app.add_subcommand("drill", "Runs drills that control a cluster message by message");
+  command->footer("Example: troupe-sim drill --verbose test/drills/figure-7.txt\nExit status: 0 if all "
+                  "expectations were met, 1 if one was not, 2 for bad input.");
+  command
+      ->add_option("file", arguments->files,
+                   "Drill files (see docs/drills.md); - runs each line of standard input as it arrives")
+      ->required();
+  command->add_flag("--verbose", arguments->verbose, "Print every statement, message and role change");
+  command->add_option("--trace", arguments->trace, "Write a message trace, for troupe-trace")
+      ->type_name("FILE");
+  command->add_option("--html", arguments->html, "Write an HTML report")->type_name("FILE");
+  command->callback([arguments, &status] { status = run_drill_files(*arguments); });
 }
 
 } // namespace troupe::sim

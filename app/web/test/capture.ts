@@ -1,4 +1,4 @@
-// Takes a screenshot of any page: node build.mjs run capture.ts PAGE.html[#fragment] OUTPUT.png [key...]
+// Takes a screenshot of any page: node build.mjs run test/capture.ts PAGE.html[#fragment] OUTPUT.png [key...]
 
 import { pathToFileURL } from "node:url";
 import { openBrowser, openPage, press } from "./browser";

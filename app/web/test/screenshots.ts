@@ -1,11 +1,10 @@
-// Screenshots for README.md and the pages in docs: node build.mjs run screenshots.ts FOLDER
+// Screenshots for README.md and the pages in docs: node build.mjs run test/screenshots.ts FOLDER
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { openBrowser, openPage, press } from "./browser";
 import { screen, startLesson, startPlayground, type } from "./playground";
 import { pageOfFailure, runScenario, withWrongEntry } from "./reports";
-import { sendCommand, Cluster } from "./servers";
 
 const folder = process.argv[2];
 mkdirSync(folder, { recursive: true });
@@ -40,20 +39,4 @@ const flaky = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replic
 await (await openPage(browser, flaky, size)).page.screenshot({ path: join(folder, "flaky.png") });
 const diagnosis = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./replica.py --seed 1 --verbose");
 await (await openPage(browser, new URL("index.html", diagnosis).href, { width: 1100, height: 1040 })).page.screenshot({ path: join(folder, "diagnosis.png") });
-
-// Run a cluster for 90 seconds, during which the leader is killed and restarted.
-const cluster = await Cluster.start();
-const deadline = Date.now() + 90_000;
-const generateLoad = async (n: number, pause_ms: number) => {
-  while (Date.now() < deadline) {
-    await sendCommand(cluster.servers[n], "INCR n");
-    await new Promise((done) => setTimeout(done, pause_ms * Math.random()));
-  }
-};
-setTimeout(() => cluster.kill("alpha"), 40_000);
-setTimeout(() => void cluster.restart("alpha"), 65_000);
-await Promise.all([0, 1, 2].flatMap((n) => [generateLoad(n, 4 + 6 * n), generateLoad(n, 9)]));
-const live = await openPage(browser, cluster.servers[1].url, { width: 1280, height: 840 });
-await live.page.screenshot({ path: join(folder, "../../server/docs/images/live.png") });
-cluster.stop();
 await browser.close();

@@ -137,7 +137,7 @@ void health_monitor::check_replication(const resp::cluster_status& status) {
                      total));
   for (const auto& member : status.members)
     if (const auto text = resp::condition_warning(status, member); !text.empty())
-      warn(fmt::format("{} {}", member.id, member.condition.name()), 1min, text);
+      warn(fmt::format("{} {}", to_string(member.id), member.condition.name()), 1min, text);
   for (const auto& [from, to] : status.broken_links) {
     const auto text = fmt::format("broken link: {1} receives nothing from {0}, although both are running. "
                                   "Check the log of {0}, DNS and the firewall",
@@ -150,12 +150,12 @@ void health_monitor::check_agreement(const resp::cluster_status& status) {
   const auto own_topology = resp::topology_name(status.topology);
   for (const auto& member : status.members) {
     if (!member.checksum_matches.value_or(true))
-      warn("checksum of " + member.id, 10min,
+      warn("checksum of " + to_string(member.id), 10min,
            fmt::format("checksum mismatch: the data of {} differs from this node's at index {}", member.name,
                        status.checksum_index));
     if (const auto& topology = member.last_report.topology.value;
         member.condition.is_reachable() && !topology.empty() && topology != own_topology)
-      warn("topology of " + member.id, 10min,
+      warn("topology of " + to_string(member.id), 10min,
            fmt::format("topology mismatch: {} has --topology {}, but this node has {}", member.name, topology,
                        own_topology));
   }

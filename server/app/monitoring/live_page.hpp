@@ -3,7 +3,7 @@
 
 namespace troupe::app {
 
-/// The dashboard's HTML, built from app/web/src/live. It polls /live.json; see `status_history`.
+/// The dashboard's HTML, built from server/dashboard/src. It polls /live.json; see `status_history`.
 std::string_view live_page();
 
 } // namespace troupe::app

@@ -1,6 +1,6 @@
 #include "server/app/monitoring/status_history.hpp"
 
-#include "protocol/host_port.hpp"
+#include "server/cluster/host_port.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
 #include "server/resp/server_state.hpp"
@@ -29,7 +29,7 @@ void keep_latest(List& list, std::size_t max) {
 char role_letter(const member& node) {
   if (!node.condition.is_up())
     return 'x';
-  return node.is_leader ? 'L' : node.role == "voter" ? 'F' : 'N';
+  return node.is_leader ? 'L' : node.role == resp::member_role::voter ? 'F' : 'N';
 }
 
 std::uint64_t to_microseconds(duration time) {
@@ -46,11 +46,11 @@ void add_numbers(json::json_writer& json, std::string_view name, const List& lis
 }
 
 void add_member(json::json_writer& json, const member& node, const resp::cluster_status& status) {
-  json.member("id", node.id);
+  json.member("id", to_string(node.id));
   json.member("name", node.name);
   json.member("address", node.address);
   json.member("host", bracketed(node.host));
-  json.member("role", node.role);
+  json.member("role", role_name(node.role));
   json.member("is_self", node.id == status.id);
   json.member("http_port", node.last_report.http_port);
   json.member("applied", node.last_report.applied.value);
@@ -190,7 +190,7 @@ void status_history::detect_events(const resp::cluster_status& current) {
 }
 
 void status_history::detect_events(member_history& before, const member& current) {
-  if (before.latest.role != current.role && current.role == "voter")
+  if (before.latest.role != current.role && current.role == resp::member_role::voter)
     add_event("member", fmt::format("{} was promoted to voter", current.name));
   if (current.condition != before.latest.condition &&
       current.condition.leadership() != cluster::member_condition::leader_rule::fit)

@@ -17,7 +17,8 @@ class status_history {
  public:
   /// Adds a sample. Call once per second.
   void record(resp::server_state& server, std::span<const resp::problem> problems, wall_time time);
-  /// The body of /live.json, which app/web/src/live reads. Before the first sample, the member list is empty.
+  /// The body of /live.json, which server/dashboard/src reads. Before the first sample, the member list is
+  /// empty.
   std::string json(const resp::health_metrics& health) const;
 
  private:

@@ -215,9 +215,6 @@ void add_startup_options(CLI::App& app, server_arguments& args, raw_options& raw
     for (const auto& row : rows)
       add_row(app, group, row);
   };
-  // They are hidden options, so that the error also covers the configuration file and the environment.
-  for (const std::string name : {"--bootstrap", "--join", "--join-user"})
-    add_row(app, "", {name, refused("", removed_error(fmt::format("{} ({})", name, variable_of(name))))});
   auto& clients = args.clients;
   // clang-format off
   add("Options", {

@@ -1,6 +1,7 @@
 #include "server/app/options/config_file.hpp"
 
 #include "server/app/options/option_hints.hpp"
+#include "server/app/options/redis_conf.hpp"
 #include "server/common/passwords.hpp"
 
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #pragma once
-// Handles the arguments and variables that troupe-server does not know: typing errors, the habits of Redis
-// users, and what earlier releases accepted.
+// Handles the arguments and variables that troupe-server does not know: typing errors, and the habits of
+// Redis users.
 
 #include "app/command_line.hpp"
 
@@ -11,18 +11,11 @@ namespace troupe::app {
 /// @param dashes  what precedes the options that the advice names: `--`, or nothing in a configuration file
 std::string advise_on_option(const CLI::App& app, std::string_view name, std::string_view dashes);
 
-/// Throws usage_error if `text`, which was read from `path`, has directives of the form `name value`. Before
-/// that, prints the equivalent configuration to standard error, without passwords.
-void reject_redis_conf(const CLI::App& app, const std::string& path, const std::string& text);
-
 /// Unsets the variables of Kubernetes and Docker that happen to have the name of an option's variable.
 void ignore_service_links(const CLI::App& app);
 /// Names the variables that look like misspelled options. An unknown variable is no error, because service
 /// links and scripts use the same prefix.
 std::vector<std::string> environment_warnings(const CLI::App& app);
-
-/// The error for one of the earlier ways to start a node.
-usage_error removed_error(std::string_view name);
 
 /// Makes the parser throw a usage_error with advice for the first unknown argument.
 void explain_unknown_arguments(CLI::App& app);

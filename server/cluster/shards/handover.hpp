@@ -28,11 +28,9 @@ struct refusal {
 
 /// @param state  default-constructed before the first `enable_slots`, whose other guard, an empty keyspace,
 ///   the store checks
-/// @param version  the cluster version; see `shard_recovery_version`
 /// @param index, time  of the entry; a caller that only tests the guard needs neither
 std::variant<transition, refusal> apply_change(const shard_state& state, const shard_change& change,
-                                               std::uint32_t version, log_index index = {},
-                                               wall_time time = {});
+                                               log_index index = {}, wall_time time = {});
 
 /// Why `leave_cluster` would fail in this state, if it would.
 std::optional<refusal> find_reason_to_stay(const shard_state& state);

@@ -29,7 +29,7 @@ struct shard_status {
   std::uint64_t users_digest = 0; ///< equal if the same users have the same rules
   std::uint64_t functions_digest = 0;
   std::string write_refusal = {};                 ///< why the shard refuses writes; empty if it accepts them
-  encoding::added<1, std::uint32_t> version = {}; ///< the shard's cluster version; 0 from release 0.3.0
+  encoding::added<1, std::uint32_t> version = {}; ///< the shard's cluster version
   encoding::added<2, bool> is_importing = {};     ///< an entry of an incoming move waits to be applied
   encoding::added<3, recovery_record> recovery = {}; ///< that of `state`, which travels without it
   encoding::added<4, std::vector<std::string>> heard_shards = {}; ///< whose statuses reach any of its nodes

@@ -3,7 +3,6 @@
 
 #include "protocol/types.hpp"
 #include "server/cluster/shards/slot_table.hpp"
-#include "server/cluster/versions.hpp"
 
 #include <compare>
 #include <memory>

@@ -36,8 +36,7 @@ std::string_view validate_command_rule(const store::command_rule& rule, dispatch
   return {};
 }
 
-/// Removes rules such as `-@json`, which match no command. The store cannot parse them, also in release
-/// 0.3.0.
+/// Removes rules such as `-@json`, which match no command. The store cannot parse them.
 /// @param argument  one rule, or several of a selector, with or without its parentheses
 std::string without_absent_categories(std::string_view argument) {
   std::string kept;

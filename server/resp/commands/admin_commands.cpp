@@ -21,7 +21,7 @@ void transfer_leadership(local_context& ctx, const std::string& name) {
     const auto target = std::ranges::find(members, name, &cluster_status::member::name);
     if (target != members.end() && target->is_leader)
       return typed_reply::ok();
-    if (target != members.end() && target->role != "voter")
+    if (target != members.end() && target->role != member_role::voter)
       return typed_reply::error(fmt::format("ERR {} cannot lead, because it is not a voter yet", name));
     if (is_overdue)
       return typed_reply::error(fmt::format(
@@ -57,10 +57,10 @@ void members(local_context& ctx) {
     const auto address = !member.address.empty()   ? member.address
                          : member.id == cluster.id ? local_peer_address(ctx)
                                                    : "(address unknown)";
-    ctx.reply.bulk(
-        fmt::format("{}  {}  {}{}{}{}", member.name, address, member.role, member.is_leader ? ", leader" : "",
-                    member.condition.is_ready() ? "" : fmt::format(", {}", member.condition.name()),
-                    checksum_suffix(member, cluster.checksum_index)));
+    ctx.reply.bulk(fmt::format(
+        "{}  {}  {}{}{}{}", member.name, address, role_name(member.role), member.is_leader ? ", leader" : "",
+        member.condition.is_ready() ? "" : fmt::format(", {}", member.condition.name()),
+        checksum_suffix(member, cluster.checksum_index)));
   }
 }
 
@@ -83,7 +83,7 @@ std::optional<cluster::typed_reply> check_removal(const backend& node, bool is_o
 void remove(local_context& ctx) {
   const auto name = ctx.args[2];
   auto voters = ctx.server.node().get_cluster_status().members;
-  std::erase_if(voters, [](const auto& member) { return member.role != "voter"; });
+  std::erase_if(voters, [](const auto& member) { return member.role != member_role::voter; });
   if (voters.size() == 1 && voters.front().name == name)
     return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
   std::vector<std::string> working, failed;

@@ -67,7 +67,7 @@ void add_instance(store::reply& reply, std::string_view name, const node_endpoin
 
 std::size_t quorum(const cluster_status& status) {
   return static_cast<std::size_t>(
-             std::ranges::count(status.members, "voter", &cluster_status::member::role)) /
+             std::ranges::count(status.members, member_role::voter, &cluster_status::member::role)) /
              2 +
          1;
 }
@@ -155,7 +155,7 @@ void my_id(local_context& ctx) {
 // ---- failover
 
 bool is_usable_voter(const cluster_status::member& member) {
-  return member.role == "voter" && member.condition.is_up();
+  return member.role == member_role::voter && member.condition.is_up();
 }
 
 void check_quorum(local_context& ctx) {

@@ -244,7 +244,9 @@ std::int64_t acknowledging_replicas(local_context& ctx) {
   if (ctx.client.requests.has_timed_out_write)
     return 0;
   const auto& members = ctx.server.node().get_cluster_status().members;
-  return std::ranges::count_if(members, [](const auto& member) { return member.role == "voter"; }) / 2;
+  return std::ranges::count_if(members,
+                               [](const auto& member) { return member.role == member_role::voter; }) /
+         2;
 }
 
 void wait(local_context& ctx) {

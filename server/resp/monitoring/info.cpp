@@ -1,6 +1,6 @@
 #include "server/resp/monitoring/info.hpp"
 
-#include "protocol/host_port.hpp"
+#include "server/cluster/host_port.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/monitoring/problems.hpp"
 #include "server/resp/monitoring/readiness.hpp"
@@ -200,7 +200,8 @@ void add_replica_fields(const info_source& source, section_writer add) {
     add("master_link_down_since_seconds", down_time ? *down_time / std::chrono::seconds(1) : -1);
   const auto& members = source.cluster.members;
   const auto self = std::ranges::find(members, source.cluster.id, &cluster_status::member::id);
-  add("slave_priority", self != members.end() && self->role == "voter" ? 100 : 0); // 0: it cannot be promoted
+  add("slave_priority",
+      self != members.end() && self->role == member_role::voter ? 100 : 0); // 0: it cannot be promoted
   add("slave_read_only", 0);
 }
 
@@ -288,7 +289,7 @@ std::string format_percentiles(const histogram& latency) {
 /// field keeps its name, and a new one does not follow `write_refusal`, whose text may contain commas.
 void raft_section(const info_source& source, section_writer add) {
   const auto& status = source.cluster;
-  add("raft_cluster", status.name)("raft_node_id", status.id)("raft_term", status.term);
+  add("raft_cluster", status.name)("raft_node_id", to_string(status.id))("raft_term", status.term);
   add("raft_leader", leader_name(status))("raft_applied_index", status.applied_index);
   add("raft_cluster_version", status.version);
   add("raft_read_consistency", to_string(status.read_consistency))("raft_lease_reads", status.lease_reads);
@@ -313,7 +314,7 @@ void raft_section(const info_source& source, section_writer add) {
     add(fmt::format("raft_member{}", n),
         fmt::format("name={},address={},role={},state={},lag={},round_trip_usec={},sent_bytes={},"
                     "received_bytes={},dropped_messages={},disk={},checksum={}",
-                    member.name, member.address, member.role, member.condition.name(),
+                    member.name, member.address, role_name(member.role), member.condition.name(),
                     member.condition.is_reachable() ? std::to_string(member.lag) : "?",
                     member.traffic.round_trip / std::chrono::microseconds(1), member.traffic.sent_bytes,
                     member.traffic.received_bytes, member.traffic.dropped_messages, to_string(member.disk),

@@ -151,7 +151,7 @@ void add_cluster(metrics_writer& out, const cluster_status& status) {
   per_node(out.gauge("is_leader", "Whether the node is the leader."),
            [](const auto& member) { return member.is_leader ? 1 : 0; });
   per_node(out.gauge("is_voter", "Whether the node is a voter."),
-           [](const auto& member) { return member.role == "voter" ? 1 : 0; });
+           [](const auto& member) { return member.role == member_role::voter ? 1 : 0; });
   per_node(out.gauge("peer_up", "Whether the node is reachable from this node."),
            [](const auto& member) { return member.condition.is_reachable() ? 1 : 0; });
   per_node(out.gauge("is_stalled", "Whether the node is reachable, but stalled or halted."),

@@ -21,7 +21,7 @@ constexpr std::string_view draining_reason = "the node is draining: CONFIG SET d
 /// The cases are in the order of `unready_reason`. The remaining ones do not make writes fail.
 problem unready_problem(const cluster_status& status, std::string reason) {
   const auto self = std::ranges::find(status.members, status.id, &cluster_status::member::id);
-  if (!status.condition.error().empty() || self == status.members.end() || self->role == "joining")
+  if (!status.condition.error().empty() || self == status.members.end() || self->role == member_role::joining)
     return {std::move(reason), write_failure::not_serving, health::unavailable};
   if (!has_leader_contact(status, *self))
     return {std::move(reason), write_failure::no_leader, health::unavailable};
@@ -48,7 +48,8 @@ void add_member_problems(const cluster_status& status, const cluster_status::mem
   const auto add = [&](std::string_view text) {
     problems.push_back({fmt::format("{} {}", member.name, text)});
   };
-  if (member.role == "joining" && member.condition.is_reachable() && member.condition.error().empty())
+  if (member.role == member_role::joining && member.condition.is_reachable() &&
+      member.condition.error().empty())
     add("is still joining");
   else if (!member.condition.is_ready())
     problems.push_back({describe_condition(status, member)});

@@ -13,16 +13,15 @@ namespace {
 /// Whether the leader will promote this learner, by the rule of `raft::next_membership_change`.
 bool is_promotion_due(const cluster_status& status) {
   const auto voters =
-      std::ranges::count_if(status.members, [](const auto& node) { return node.role == "voter"; });
+      std::ranges::count_if(status.members, [](const auto& node) { return node.role == member_role::voter; });
   return voters % 2 == 0 || std::ranges::any_of(status.members, [&](const auto& node) {
-           return node.id != status.id && node.role == "learner" &&
+           return node.id != status.id && node.role == member_role::learner &&
                   node.condition.leadership() == cluster::member_condition::leader_rule::fit;
          });
 }
 
 bool hears(const cluster_status::member& receiver, const cluster_status::member& sender) {
-  return std::ranges::any_of(receiver.last_report.heard_peers.value,
-                             [&](replica_id id) { return to_string(id) == sender.id; });
+  return std::ranges::count(receiver.last_report.heard_peers.value, sender.id) > 0;
 }
 
 bool is_cut_off_from_leader(const cluster_status& status, const cluster_status::member& member) {
@@ -48,7 +47,8 @@ std::string leader_name(const cluster_status& status) {
 /// A voter forgets a silent leader by itself. The reports stop also while the leader runs a script.
 bool has_leader_contact(const cluster_status& status, const cluster_status::member& self) {
   const auto leader = std::ranges::find(status.members, true, &cluster_status::member::is_leader);
-  return leader != status.members.end() && (self.role == "voter" || leader->condition.is_reachable());
+  return leader != status.members.end() &&
+         (self.role == member_role::voter || leader->condition.is_reachable());
 }
 
 std::string unready_reason(const cluster_status& status) {
@@ -56,7 +56,7 @@ std::string unready_reason(const cluster_status& status) {
   const auto self = std::ranges::find(members, status.id, &cluster_status::member::id);
   if (!status.condition.error().empty())
     return with_remedy("the node", status.condition);
-  if (self == members.end() || self->role == "joining")
+  if (self == members.end() || self->role == member_role::joining)
     return "the node is not a member of a cluster";
   if (!has_leader_contact(status, *self))
     return "the node has no contact with a leader";
@@ -65,7 +65,7 @@ std::string unready_reason(const cluster_status& status) {
   if (status.is_forming)
     return "the node refuses writes until the nodes in --initial-cluster have joined";
   // A rolling restart must not stop the next voter before this node can stand in for it.
-  if (self->role == "learner" && is_promotion_due(status))
+  if (self->role == member_role::learner && is_promotion_due(status))
     return "the node is about to become a voter";
   if (status.is_awaiting_links)
     return "the node cannot yet exchange messages with every voter that the leader reaches";

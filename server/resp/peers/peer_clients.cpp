@@ -16,9 +16,9 @@ void peer_clients::update_members() {
     return;
   members_.clear();
   for (const auto& member : node_.get_cluster_status().members)
-    if (const auto id = parse_replica_id(member.id); id && *id != self_) {
-      members_.insert(*id);
-      add_peer(*id);
+    if (member.id != self_) {
+      members_.insert(member.id);
+      add_peer(member.id);
     }
 }
 

@@ -60,7 +60,7 @@ std::string cluster_node_id(std::string_view cluster_name, std::string_view node
 
 /// Where clients reach a node, and its condition.
 struct node_endpoint {
-  std::string id{};
+  replica_id id{};
   std::string host{}; ///< a DNS name, or an IP address without brackets
   std::uint16_t port = 0;
   std::uint16_t sentinel_port = 0; ///< 0 if disabled
@@ -99,7 +99,9 @@ class topology_view {
   std::vector<const node_endpoint*> other_sentinels() const;
 
   std::string cluster_id() const { return cluster_node_id(cluster_name_, {}); }
-  std::string node_id(const node_endpoint& node) const { return cluster_node_id(cluster_name_, node.id); }
+  std::string node_id(const node_endpoint& node) const {
+    return cluster_node_id(cluster_name_, to_string(node.id));
+  }
   std::string run_id(const node_endpoint& node) const {
     return topology_ == topology::standalone ? cluster_id() : node_id(node);
   }

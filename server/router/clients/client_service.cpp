@@ -21,19 +21,6 @@ std::string_view no_effect_error(const context& node, cluster::member_condition 
   return node.is_forming() ? forming_error : resp::cluster_down_error;
 }
 
-/// Returns a change of a setting that the operation makes and this cluster version does not allow, or null.
-const cluster::setting* find_premature_setting(const cluster::operation& op, std::uint32_t version) {
-  std::span<const cluster::setting> changes;
-  if (const auto* const change = std::get_if<cluster::change_settings>(&op))
-    changes = change->settings;
-  else if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
-    changes = transaction->settings;
-  for (const auto& change : changes)
-    if (version < store::required_version(change))
-      return &change;
-  return nullptr;
-}
-
 /// The batch weight of a write that follows an unserved read of its client. Reads that still wait when their
 /// client's next write is applied are served at once, however large their replies. Backpressure acts only
 /// between entries, so a batch has room for only one such write.
@@ -49,7 +36,7 @@ bool follows_read(const replication::requester& from, replication::outbox& write
 } // namespace
 
 client_service::client_service(const context& node, state_machine& state, replication::core& replicator,
-                               const disk_monitor& disk, const cluster_monitor& members)
+                               const disk_monitor& disk, const member_table& members)
     : context_(node), state_(state), replication_(replicator), disk_(disk), members_(members) {}
 
 // ---- requests
@@ -86,10 +73,6 @@ void client_service::start_write(pending_request request) {
   if (const auto error = members_.exhausted_memory_error();
       error && kind.tolerated == cluster::disk_level::ok && store::max_growth(request.operation) > 0)
     return complete(request.from, store::result::error(*error));
-  if (const auto* const change = find_premature_setting(request.operation, state_.keyspace().state().version))
-    return complete(request.from,
-                    store::result::error("ERR " + change->name +
-                                         " can be set only when all members support it: upgrade them first"));
   outbox_.add(std::move(request), context_.now(), kind);
 }
 

@@ -27,7 +27,7 @@ class client_service {
   using reply_handler = std::function<void(cluster::typed_reply)>;
 
   client_service(const context& node, state_machine& state, replication::core& replicator,
-                 const disk_monitor& disk, const cluster_monitor& members);
+                 const disk_monitor& disk, const member_table& members);
 
   // ---- requests
 
@@ -137,7 +137,7 @@ class client_service {
   state_machine& state_;
   replication::core& replication_;
   const disk_monitor& disk_;
-  const cluster_monitor& members_;
+  const member_table& members_;
   response_builder& responses_ = context_.responses;
   replication::outbox& outbox_ = replication_.writes.outbox();
   replication::read_queue& reads_ = replication_.reads.queue();

@@ -1,146 +1,42 @@
 #pragma once
-// The status of this node and its peers, for INFO, TROUPE MEMBERS and the metrics.
+// Describes this node and its peers, for INFO, TROUPE MEMBERS and the metrics.
 
-#include "server/cluster/link_monitor.hpp"
-#include "server/cluster/stall_detector.hpp"
-#include "server/router/context.hpp"
-
-#include <array>
-#include <map>
+#include "server/router/member_table.hpp"
 
 namespace troupe::router {
 
 class cluster_monitor {
  public:
-  explicit cluster_monitor(const context& node);
+  cluster_monitor(const context& node, const member_table& members);
 
-  /// Returns the node's status, and records its memory peak and readiness. The caller fills in the write and
-  /// apply latencies.
+  /// Returns the node's status, and records its readiness. The caller fills in the write and apply latencies.
   resp::node_status status();
-  /// Like `status`, but records nothing, such as a memory peak. A script may call it on speculative
-  /// state.
+  /// Like `status`, but records nothing. A script may call it on speculative state.
   resp::node_status current_status() const;
   /// The `members` of the status.
   std::vector<resp::cluster_status::member> members() const;
-  /// Reports to all peers, and looks for stalls and broken links. Call once per second.
-  void check();
-  /// Why this node must stop, if a majority agrees on another checksum than its own.
-  std::optional<std::string> find_checksum_mismatch() const;
-  /// Tells the reachable peers of a change that cannot wait for the periodic report.
-  void report_now();
 
-  /// This node's condition, as of the last `check` or change of its report.
-  cluster::member_condition condition() const { return condition_; }
-  cluster::member_condition condition_of(replica_id id) const;
-
-  /// Returns whether the peer's condition has changed, or it has begun or ceased to drain or to lack memory.
-  /// @param address  the sender's peer address
-  bool on_report(replica_id from, const std::string& address, const cluster::status_report& report);
-  void on_checksum(replica_id from, const state_checksum& checksum) { checksums_[from] = checksum; }
-  /// The highest index for which a peer has reported a checksum; 0 if there is none.
-  log_index last_peer_checksum() const;
-  bool is_reachable(replica_id id) const;
-  /// The peer address from which a peer reports; empty if it is unreachable.
-  std::string observed_address(replica_id id) const;
-  /// The memory from which the default limits follow: that of the smallest member which limits the data.
-  /// Returns nullopt if no such member's memory is known.
-  /// @param assumed  for a member that has sent no report; 0: unknown
-  std::optional<std::uint64_t> smallest_memory(std::uint64_t assumed) const;
-  /// Whether the peer's last report says that it is draining or shutting down.
-  bool is_draining(replica_id id) const;
-  /// Whether the member may be running. False only if the leader does not hear it either, because this node
-  /// may have just started.
-  bool may_be_running(replica_id id) const;
-  bool is_peer_snapshotting() const;
-  /// The largest `used_memory` of a reachable peer.
-  std::uint64_t peer_data_bytes() const;
-  /// Records a size of the data, in bytes, that this node has held or has tried to load.
-  void raise_peak(std::uint64_t bytes) {
-    local_report_.peak_memory.value = std::max(local_report_.peak_memory.value, bytes);
-  }
-  void on_leader_changed();
-  /// The error for a write that adds data, if the exhausted memory of a member stops all growth.
-  std::optional<std::string> exhausted_memory_error() const;
-  /// The error that names this node as out of memory, if it is a member.
-  std::optional<std::string> memory_error_of(replica_id id) const;
-  struct member_capacity {
-    replica_id member;
-    std::uint64_t bytes;
-  };
-  /// The least `store::memory_budget::data_capacity` of this node and the reachable members that limit the
-  /// data.
-  member_capacity smallest_capacity() const;
-  /// Brings the flags behind this node's condition up to date, and reports a change to the peers at once.
-  /// Returns whether there was one.
-  bool update_report(bool is_loading, bool is_memory_exhausted);
-  /// See `status_report::is_too_slow`.
-  void set_too_slow(bool is_too_slow);
-  void set_snapshotting(bool is_active);
   /// Call when a snapshot of this node has been stored, or has failed.
   void on_snapshot_ended(bool is_stored);
   const resp::save_stats& saves() const { return saves_; }
-  /// See `status_report::slow_term`.
-  void set_slow_term(term_number term);
-  void set_heard_shards(std::vector<std::string> names) {
-    local_report_.heard_shards.value = std::move(names);
-  }
-  /// Marks the peer as unreachable, but keeps its last report.
-  void mark_unreachable(replica_id id);
-  /// Keeps a reachable peer so, while its reports wait behind a large message.
-  void keep_reachable(replica_id id);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
-  void update(const actors::storage_stats& stats);
-  void update(const actors::disk_space& space);
-  void update(const client_stats& stats);
+  void update(const actors::storage_stats& stats) { sync_latency_ = stats.sync_latency; }
 
  private:
-  struct peer_status {
-    std::string address;
-    cluster::status_report report;
-    instant reachable_until;
-    /// The peer's applied index minus this node's when the report arrived. A later comparison would count the
-    /// report's age as lag.
-    std::int64_t entries_ahead;
-    instant heard_at;
-    bool is_lagging; ///< when the report arrived
-  };
-
-  bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
-  bool is_stalled(replica_id id) const;
-  void update_condition();
-  /// Null if the member has sent none.
-  const cluster::status_report* report_of(replica_id id) const;
-  bool has_spare_majority() const;
-  std::uint64_t data_bytes() const { return context_.state.keyspace().used_bytes(); }
   resp::node_stats node_stats() const;
   resp::cluster_status::member describe(const cluster::member& node) const;
   void describe_self(resp::cluster_status::member& status) const;
-  void describe_peer(const peer_status& peer, resp::cluster_status::member& status) const;
-  std::vector<resp::node_endpoint> endpoints() const;
-  /// The last report, with the current term, applied index and heard peers.
-  cluster::status_report current_report() const;
-  void introduce_to(replica_id peer);
-  void detect_stalls();
-  std::vector<replica_id> heard_peers() const;
-  cluster::reception_map reception() const;
+  void describe_peer(const member_table::peer_status& peer, resp::cluster_status::member& status) const;
   void describe_links(resp::cluster_status& status) const;
+  std::vector<resp::node_endpoint> endpoints() const;
   std::int64_t local_lag() const;
 
   const context& context_;
-  std::map<replica_id, peer_status> peers_;
+  const member_table& members_;
   std::map<replica_id, cluster::traffic_stats> traffic_;
-  std::map<replica_id, state_checksum> checksums_;       ///< the latest from each peer
-  std::map<replica_id, cluster::stall_detector> stalls_; ///< of this node and the reachable ones
-  cluster::stall_detector commit_stall_; ///< compares what the leader has applied with what it has stored
-  cluster::link_monitor links_;
-  bool has_been_ready_ = false;
-  cluster::status_report local_report_;
-  cluster::member_condition condition_ = cluster::member_condition::catching_up;
-  std::array<log_index, 4> recent_indexes_{}; ///< the highest applied one at the last checks, oldest first
-  instant slow_term_ends_at_;
-  replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
   histogram sync_latency_;
   resp::save_stats saves_;
+  bool has_been_ready_ = false;
   std::optional<instant> leader_link_up_at_; ///< the latest status in which that link was up
 };
 

@@ -135,13 +135,9 @@ std::uint64_t disk_monitor::local_available() const {
 // ---- as reported
 
 /// Computes a node's room from its report. One segment is subtracted from the room after a snapshot, because
-/// the used part of the active segment survives. A node of release 0.3.0, which reports no capacity, expects
-/// its data to compress as before, and so does this function. Otherwise writes would stop before that node
-/// takes the snapshot that frees its log.
+/// the used part of the active segment survives.
 disk_room disk_monitor::reported_room(const measurement& known) const {
-  const auto compressed_bytes =
-      std::min(next_snapshot_bytes_ / 2, context_.state.snapshots().last_snapshot().stored_bytes);
-  const auto snapshot_bytes = signed_bytes(known.capacity > 0 ? next_snapshot_bytes_ : compressed_bytes);
+  const auto snapshot_bytes = signed_bytes(next_snapshot_bytes_);
   disk_room room{signed_bytes(known.available) - snapshot_bytes, std::nullopt, 0, known.is_snapshotting,
                  snapshot_bytes};
   if (known.capacity > 0)

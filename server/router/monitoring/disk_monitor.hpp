@@ -4,7 +4,7 @@
 
 #include "server/cluster/disk_level.hpp"
 #include "server/replication/write_screen.hpp"
-#include "server/router/monitoring/cluster_monitor.hpp"
+#include "server/router/member_table.hpp"
 
 #include <algorithm>
 #include <map>
@@ -23,7 +23,7 @@ constexpr std::uint64_t log_bytes_of(std::uint64_t payload_bytes, std::uint64_t 
 /// What a disk has left beside the room for the next snapshot, in bytes. Negative if that does not fit.
 struct disk_room {
   std::int64_t now = 0;
-  /// Once that snapshot has replaced the log and the previous one. Unknown for a node of release 0.3.0.
+  /// Once that snapshot has replaced the log and the previous one. Empty if the capacity is unknown.
   std::optional<std::int64_t> after_snapshot;
   std::int64_t unreported = 0; ///< the part of the log that is estimated, and already subtracted
   bool is_snapshotting = false;
@@ -48,7 +48,7 @@ struct disk_marks {
 
 class disk_monitor {
  public:
-  disk_monitor(const context& node, const cluster_monitor& members) : context_(node), members_(members) {}
+  disk_monitor(const context& node, const member_table& members) : context_(node), members_(members) {}
 
   /// Records a measurement of this node's disk. Returns whether the peers should learn of it before the next
   /// periodic report.
@@ -133,7 +133,7 @@ class disk_monitor {
   std::vector<replica_id> substitutes() const;
 
   const context& context_;
-  const cluster_monitor& members_;
+  const member_table& members_;
   std::map<replica_id, measurement> measurements_;
   std::map<cluster::disk_level, instant> muted_until_; ///< the warning about each level
   std::uint64_t segment_bytes_ = 0;

@@ -58,12 +58,12 @@ void loading_monitor::follow_reload() {
     load_->last_index = std::max(load_->last_index, state.applied() + 1);
 }
 
-bool loading_monitor::update() {
-  if (context_.pause == memory_pause::halted && !context_.state.loading()) { // no wait will help its clients
+bool loading_monitor::update(memory_pause pause) {
+  if (pause == memory_pause::halted && !context_.state.loading()) { // no wait will help its clients
     load_.reset();
     return false;
   }
-  if (context_.pause != memory_pause::none)
+  if (pause != memory_pause::none)
     follow_reload();
   const bool is_slow = is_replay_slow();
   const auto last_known = std::max(context_.commit, context_.setup.startup.commit);
@@ -76,7 +76,7 @@ bool loading_monitor::update() {
                       fmt::format("loaded the data set up to index {} in {:.1f} s", load_->last_index.value,
                                   std::chrono::duration<double>(context_.now() - load_->started_at).count()));
     load_.reset();
-  } else if (load_ && context_.pause != memory_pause::halted &&
+  } else if (load_ && pause != memory_pause::halted &&
              context_.now() >= load_->logged_at + progress_interval) {
     load_->logged_at = context_.now();
     log_progress();

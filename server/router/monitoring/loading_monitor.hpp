@@ -2,6 +2,7 @@
 
 #include "server/resp/node_status.hpp"
 #include "server/router/context.hpp"
+#include "server/router/memory_decision.hpp"
 
 namespace troupe::router {
 
@@ -17,7 +18,7 @@ class loading_monitor {
   void add_work(duration time);
   /// Call once per second, and whenever the state may have advanced. Returns whether a long load is in
   /// progress.
-  bool update();
+  bool update(memory_pause pause);
   /// Returns nullopt unless a long load is in progress.
   std::optional<resp::loading_status> status() const;
 

@@ -26,12 +26,11 @@ void trace_coordinator::start(const resp::trace_request& request, const resp::cl
   participants_.clear();
   const cluster::record_request record{++trace_id_, request.length};
   for (const auto& node : cluster.members) {
-    const auto id = parse_replica_id(node.id).value_or(no_replica);
     participants_.push_back(
-        {id, node.name,
+        {node.id, node.name,
          node.condition.is_reachable() ? std::nullopt : std::optional<std::string>("unreachable")});
-    if (node.condition.is_reachable() && id != context_.self())
-      context_.out.notices.push_back({id, record});
+    if (node.condition.is_reachable() && node.id != context_.self())
+      context_.out.notices.push_back({node.id, record});
   }
   on_notice(context_.self(), record);
 }

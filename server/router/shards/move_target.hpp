@@ -41,7 +41,7 @@ class move_target {
   void end_import(const cluster::incoming_move& incoming);
   void on_chunk_applied(const std::string& source, cluster::move_id id, const cluster::typed_reply& reply);
   /// Empty if this shard can take further chunks.
-  std::string reason_to_refuse() const;
+  std::string reason_to_refuse(const std::string& source) const;
   void propose_chunks(const std::string& source, arriving_stream& arriving);
   void refuse(arriving_stream& arriving, std::string reason);
 

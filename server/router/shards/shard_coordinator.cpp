@@ -8,10 +8,10 @@ constexpr duration shard_tick_interval = std::chrono::milliseconds(250);
 
 } // namespace
 
-shard_coordinator::shard_coordinator(const context& node, state_machine& state, cluster_monitor& members,
-                                     const disk_monitor& disk, const replication::timekeeper& time,
-                                     client_service& clients)
-    : context_(node), members_(members), proposer_(clients, has_work_), monitor_(node, members, disk),
+shard_coordinator::shard_coordinator(const context& node, state_machine& state, member_table& members,
+                                     const cluster_monitor& status, const disk_monitor& disk,
+                                     const replication::timekeeper& time, client_service& clients)
+    : context_(node), members_(members), proposer_(clients, has_work_), monitor_(node, status, disk),
       learner_(node, members, monitor_, proposer_), source_(node, state, time, monitor_, proposer_) {}
 
 void shard_coordinator::submit(resp::shard_request request) {

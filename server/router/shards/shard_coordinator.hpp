@@ -14,8 +14,9 @@ namespace troupe::router {
 /// times per second. Only lost messages and failures wait for that timer.
 class shard_coordinator {
  public:
-  shard_coordinator(const context& node, state_machine& state, cluster_monitor& members,
-                    const disk_monitor& disk, const replication::timekeeper& time, client_service& clients);
+  shard_coordinator(const context& node, state_machine& state, member_table& members,
+                    const cluster_monitor& status, const disk_monitor& disk,
+                    const replication::timekeeper& time, client_service& clients);
 
   const shard_monitor& monitor() const { return monitor_; }
 
@@ -36,7 +37,7 @@ class shard_coordinator {
   void on_tick();
 
   const context& context_;
-  cluster_monitor& members_;
+  member_table& members_;
   bool has_work_ = true;
   bool is_leading_ = false;
   instant next_tick_;

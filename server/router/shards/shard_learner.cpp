@@ -20,9 +20,10 @@ std::string_view shard_learner::mismatch() const {
 /// Whether a majority of the members runs with `--topology sharded`. A cluster cannot stop being a shard, so
 /// one node with the wrong option must not make it one.
 bool shard_learner::is_majority_sharded() const {
-  const auto members = members_.members();
-  const auto sharded = std::ranges::count_if(members, [](const auto& member) {
-    return member.last_report.topology.value == resp::topology_name(resp::topology::sharded);
+  const auto& members = context_.state.cluster().members();
+  const auto sharded = std::ranges::count_if(members, [this](const auto& member) {
+    const auto* const report = members_.report_of(member.id);
+    return report && report->topology.value == resp::topology_name(resp::topology::sharded);
   });
   return 2 * static_cast<std::size_t>(sharded) > members.size();
 }
@@ -48,7 +49,7 @@ std::optional<cluster::shard_change> shard_learner::change_for(const cluster::sh
   auto change = has_met(status.state, state) && (state.has_left || !monitor_.status_of(status.state.name))
                     ? cluster::shard_change(cluster::add_shard{knowledge_in(status)})
                     : cluster::shard_change(cluster::learn_slots{knowledge_in(status)});
-  const auto result = cluster::apply_change(state, change, context_.state.keyspace().state().version);
+  const auto result = cluster::apply_change(state, change);
   const auto* const passed = std::get_if<cluster::transition>(&result);
   return passed != nullptr && passed->next != state ? std::optional(std::move(change)) : std::nullopt;
 }

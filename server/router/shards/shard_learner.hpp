@@ -8,7 +8,7 @@ namespace troupe::router {
 
 class shard_learner {
  public:
-  shard_learner(const context& node, const cluster_monitor& members, const shard_monitor& monitor,
+  shard_learner(const context& node, const member_table& members, const shard_monitor& monitor,
                 shard_proposer& proposer)
       : context_(node), members_(members), monitor_(monitor), proposal_(proposer) {}
 
@@ -24,7 +24,7 @@ class shard_learner {
   std::optional<cluster::shard_change> change_for(const cluster::shard_status& status) const;
 
   const context& context_;
-  const cluster_monitor& members_;
+  const member_table& members_;
   const shard_monitor& monitor_;
   single_proposal proposal_;
   /// The statuses that have been examined. Each gets at most one entry, because the next soon follows.

@@ -225,11 +225,10 @@ void shard_monitor::update_nodes() {
     if (member.condition.is_reachable())
       heard.insert(latest.heard_shards.value.begin(), latest.heard_shards.value.end());
     auto address = parse_host_port(member.address).value_or(host_port{});
-    if (const auto port = context_.setup.advertised.peer_port;
-        member.id == to_string(context_.self()) && port != 0)
+    if (const auto port = context_.setup.advertised.peer_port; member.id == context_.self() && port != 0)
       address.port = port;
     nodes_.push_back(
-        {{resp::cluster_node_id(context_.setup.cluster_name, member.id), member.name,
+        {{resp::cluster_node_id(context_.setup.cluster_name, to_string(member.id)), member.name,
           address.port == 0 ? std::string() : to_string(address), member.host, latest.client_port},
          member.is_leader,
          member.condition.serves_clients(),

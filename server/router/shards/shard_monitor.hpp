@@ -1,6 +1,7 @@
 #pragma once
 // Exchanges statuses with the other shards, and gives the front end its view of all of them.
 
+#include "server/router/monitoring/cluster_monitor.hpp"
 #include "server/router/monitoring/disk_monitor.hpp"
 
 #include <map>

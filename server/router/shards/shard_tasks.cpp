@@ -106,8 +106,7 @@ class move_task final : public basic_task {
   }
 
   std::optional<blocker> find_blocker() {
-    const auto result = cluster::apply_change(state(), cluster::start_move{slot_, target_},
-                                              context().node.state.keyspace().state().version);
+    const auto result = cluster::apply_change(state(), cluster::start_move{slot_, target_});
     if (const auto* const refused = std::get_if<cluster::refusal>(&result)) {
       // Wait if the refusal may pass: another move may end, and after a MEET this shard may not have heard of
       // all slots yet.

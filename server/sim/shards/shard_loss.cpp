@@ -140,11 +140,7 @@ task lose_shard_during_move(shard_context& context, cluster::hash_slot slot, ran
   auto& shards = context.shards;
   const auto& committed = shards.handovers();
   const auto lost = context.settings.lost_shard.value();
-  // Only then do all its directories have data, and all shards the version that keeps a copy.
-  const auto has_version = [&](std::size_t shard) {
-    return committed.data(shard).version >= cluster::shard_recovery_version;
-  };
-  if (!shards.shard(lost).has_full_membership() || !std::ranges::all_of(shards.live_shards(), has_version))
+  if (!shards.shard(lost).has_full_membership()) // only then do all its directories have data
     co_return;
   const auto source = committed.holder(slot).value_or(lost);
   const auto target = source == lost ? (lost + 1 + rng.below(shards.size() - 1)) % shards.size() : lost;

@@ -114,14 +114,12 @@ bool shard_network::is_connected(connection_end& near) {
 
 void shard_network::open(connection_end& near) {
   close(near);
-  const auto version_of = [this](shard_machine any) { return shards_[any.shard]->version_of(any.node); };
   for (auto* const end : {&near, &end_of(near.peer, near.self)}) {
     const auto incarnation = shards_[end->self.shard]->incarnation(end->self.node);
     if (std::exchange(end->incarnation, incarnation) != incarnation)
       end->detector = {};
     end->detector.on_connected();
     end->state = connection_end::phase::open;
-    end->uses_receipts = uses_receipts(std::min(version_of(near.self), version_of(near.peer)));
     end->owes_receipt = false;
   }
 }
@@ -135,8 +133,7 @@ void shard_network::close(connection_end& near) {
 
 void shard_network::silence(std::size_t shard) {
   for (auto& [nodes, end] : ends_)
-    if ((end.self.shard == shard || end.peer.shard == shard) && end.uses_receipts &&
-        end.state == connection_end::phase::open)
+    if ((end.self.shard == shard || end.peer.shard == shard) && end.state == connection_end::phase::open)
       end.state = connection_end::phase::silent;
 }
 
@@ -186,7 +183,7 @@ void shard_network::check(connection_end& near) {
   const auto& shard = *shards_[near.self.shard];
   if (!is_connected(near))
     return close(near);
-  if (!near.uses_receipts || shard.paused(near.self.node))
+  if (shard.paused(near.self.node))
     return;
   if (near.detector.check(shard.now(), stream_network::tcp_timeout)) {
     ++replaced_connections_;

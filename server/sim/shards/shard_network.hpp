@@ -4,7 +4,7 @@
 //
 // Two nodes share one connection. Each end has a send queue, and drives a `silence_detector`.
 
-#include "server/cluster/flow_monitor.hpp"
+#include "server/cluster/connection_monitor.hpp"
 #include "server/sim/send_queue.hpp"
 #include "server/sim/server_cluster.hpp"
 
@@ -49,7 +49,6 @@ class shard_network {
   static replica_id endpoint(std::size_t shard) { return {static_cast<std::uint16_t>(shard)}; }
   void cut(std::size_t a, std::size_t b) { links_.cut(endpoint(a), endpoint(b)); }
   /// Makes the open connections of a shard discard all data, in both directions, until a node replaces them.
-  /// Spares those without receipts, which no node would replace.
   void silence(std::size_t shard);
   /// Whether a connection has discarded data, and has not been replaced yet.
   bool is_discarding() const;
@@ -79,7 +78,7 @@ class shard_network {
     cluster::silence_detector detector;
     phase state = phase::closed;
     std::uint64_t incarnation = 0; ///< of `self`, when the connection was opened
-    bool uses_receipts = false, owes_receipt = false;
+    bool owes_receipt = false;
   };
 
   connection_end& end_of(shard_machine self, shard_machine peer);

@@ -33,9 +33,8 @@ bool shard_conversation::is_refusal(std::string_view reply) const {
   if (is_indeterminate(reply) || !reply.starts_with('-'))
     return false;
   // A node that is loading or full refuses to queue commands, and EXEC then names "previous errors".
-  // A shard lacks the commands of later versions until each of its first members has reported its own.
-  constexpr std::array<std::string_view, 7> expected{
-      "unknown command", "-MOVED ", "-LOADING ", "CLUSTERDOWN ", "OOM ", "non local key", "previous errors"};
+  constexpr std::array<std::string_view, 6> expected{"-MOVED ", "-LOADING ",     "CLUSTERDOWN ",
+                                                     "OOM ",    "non local key", "previous errors"};
   if (!is_unavailable(reply) && reply != cluster::abandoned_script_error &&
       std::ranges::none_of(expected, [&](std::string_view text) { return reply.find(text) != reply.npos; }))
     context.fail(
@@ -445,10 +444,7 @@ task check_healthy_shards(shard_context& context, random_source rng) {
     const auto target = source < live.back() ? *std::ranges::upper_bound(live, source) : live.front();
     for (const auto moving = move_between(self, source, target); !moving.is_done();)
       co_await shards.sleep(subtask_poll_interval);
-    const bool needs_upgrade =
-        shards.handovers().data(target).version < cluster::piecewise_staging_version &&
-        shards.handovers().state(source).last_cancelled.reason.ends_with("upgrade all its nodes first");
-    if (shards.handovers().completed_moves() > moves || needs_upgrade)
+    if (shards.handovers().completed_moves() > moves)
       break;
     if (attempt == max_attempts)
       co_return context.fail("healthy shards move a slot");

@@ -18,8 +18,6 @@ constexpr std::uint64_t sharded_setup_rng_stream = 404;
 constexpr std::uint64_t sharded_fault_rng_stream = 405;
 constexpr std::uint64_t sharded_request_rng_stream = 406;
 constexpr duration max_fault_phase = 7s; ///< by default
-/// That of release 0.3.0.
-constexpr std::uint32_t first_sharded_version = 3;
 
 /// Generates the setup and faults of one shard, and runs and describes the schedule of all.
 class shard_target final : public target {
@@ -30,8 +28,7 @@ class shard_target final : public target {
     server_target().choose_setup(rng, plan);
     auto& settings = std::any_cast<server_settings&>(plan.settings);
     // Only `upgrade` faults raise it, so an old shard may stay old, or have nodes of both versions.
-    const auto old_version = plan.seed % 2 == 0 ? first_sharded_version : store::latest_cluster_version - 1;
-    settings.version = rng.bernoulli(0.4) ? old_version : store::latest_cluster_version;
+    settings.upgraded_version = rng.bernoulli(0.4) ? next_cluster_version : settings.version;
     if (settings.origin == cluster_origin::growth) // a shard always has `--initial-cluster`
       settings.origin = cluster_origin::founding;
     settings.max_memory = rng.bernoulli(0.1) ? 2'000 + rng.below(10'000) : 0;
@@ -57,11 +54,10 @@ class shard_target final : public target {
                             in_seconds(plan.fault_phase), all.forms_under_faults ? ", while they form" : "");
     for (std::size_t shard = 0; shard < all.shards.size(); ++shard) {
       const auto& settings = settings_of(all.shards[shard]);
-      text += fmt::format("\nshard {}: {} servers of version {}, request timeout {:.3f} s, maxmemory {}, "
+      text += fmt::format("\nshard {}: {} servers, request timeout {:.3f} s, maxmemory {}, "
                           "chunks of {} bytes; faults: {}",
-                          shard, all.shards[shard].setup.replicas, settings.version,
-                          in_seconds(settings.timeouts.request), settings.max_memory,
-                          settings.slot_chunk_bytes, faults_at(plan, shard));
+                          shard, all.shards[shard].setup.replicas, in_seconds(settings.timeouts.request),
+                          settings.max_memory, settings.slot_chunk_bytes, faults_at(plan, shard));
     }
     return fmt::format("{}\nfaults between shards: {}", text,
                        faults_at(plan, sharded_settings::between_shards));
@@ -134,8 +130,9 @@ void choose_shards_and_faults(schedule& plan, sharded_settings& all, schedule_op
   std::vector<placed_fault> faults;
   for (std::size_t shard = 0; shard < options.shards; ++shard) {
     all.shards.push_back(any_shard.generate(rng.below(UINT64_MAX), options));
-    if (all.lost_shard) // older versions discard the last copy
-      std::any_cast<server_settings&>(all.shards.back().settings).version = store::latest_cluster_version;
+    if (all.lost_shard) // a shard that is restored starts with this version
+      std::any_cast<server_settings&>(all.shards.back().settings).upgraded_version =
+          store::latest_cluster_version;
     const auto share = shard == all.lost_shard ? 0.0 : one_of(rng, {0.0, 0.2, 0.5, 1.0});
     for (auto& spec : std::exchange(all.shards.back().faults, {}))
       if (rng.bernoulli(share))

@@ -41,7 +41,6 @@ scan_options::scan_options(const command_context& ctx, std::size_t first) {
   const auto text = ctx[first];
   if (const auto printed = parse_lua_cursor(text)) {
     cursor = *printed;
-    may_be_rounded = true;
   } else if (!text.empty()) {
     const bool is_negative = text[0] == '-'; // wraps around, as in Redis
     const auto* const end = text.data() + text.size();

@@ -7,7 +7,6 @@ namespace troupe::store {
 
 struct scan_options {
   std::uint64_t cursor = 0;
-  bool may_be_rounded = false; ///< the cursor has passed through `tostring` in Lua
   std::int64_t count = 10;
   std::optional<std::string_view> pattern;
   std::optional<std::string_view> type; ///< SCAN only
@@ -30,20 +29,18 @@ inline constexpr unsigned cursor_bits = 53;
 inline constexpr std::uint64_t cursor_step = 100;
 
 /// Calls `callback` with the next batch of entries. Returns the cursor at which to resume, or 0 at the end.
-/// An entry that exists throughout the scan is visited exactly once, or at least once if the cursors
-/// `may_be_rounded`. Entries with equal cursors are in the same batch.
+/// An entry that exists throughout the scan is visited exactly once.
+/// Entries with equal cursors are in the same batch.
 /// @param exists  returns false for entries to skip
 template <class Container, class Exists, class F>
 std::uint64_t scan(const Container& collection, const scan_options& options, Exists exists, F callback) {
   constexpr unsigned dropped_bits = hash_bits - cursor_bits;
-  // Begin early enough for a cursor from a node of 0.4.0, which Lua may have rounded up.
-  const auto start = options.cursor - (options.may_be_rounded ? cursor_step / 2 : 0);
-  if (start >> cursor_bits != 0)
+  if (options.cursor >> cursor_bits != 0)
     return 0;
   std::int64_t seen = 0;
   std::uint64_t last_cursor = 0;
-  for (auto next = collection.lower_bound(hashed_key_view(start << dropped_bits)); next != collection.end();
-       ++next) {
+  for (auto next = collection.lower_bound(hashed_key_view(options.cursor << dropped_bits));
+       next != collection.end(); ++next) {
     if (!exists(*next))
       continue;
     const auto position = next->key.hash >> dropped_bits;
@@ -51,7 +48,7 @@ std::uint64_t scan(const Container& collection, const scan_options& options, Exi
     if (seen >= options.count && cursor != last_cursor)
       return cursor;
     last_cursor = cursor;
-    seen += position >= options.cursor ? 1 : 0; // so that the cursor always advances
+    ++seen;
     callback(*next);
   }
   return 0;

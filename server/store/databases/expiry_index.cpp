@@ -6,8 +6,8 @@ std::size_t expiry_index::count_until(wall_time now) const {
   return empty() ? 0 : keys_.rank(wall_time{now.ms + 1});
 }
 
-key_memory expiry_index::memory_until(wall_time now) const {
-  return empty() ? key_memory() : keys_.sum_before(wall_time{now.ms + 1});
+std::size_t expiry_index::memory_until(wall_time now) const {
+  return empty() ? 0 : keys_.sum_before(wall_time{now.ms + 1});
 }
 
 void expiry_index::insert(const entry& added) { keys_.insert(added.key, added.value); }

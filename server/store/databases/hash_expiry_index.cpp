@@ -2,7 +2,7 @@
 
 namespace troupe::store {
 
-void hash_expiry_index::insert(const item_table::entry& key, key_memory memory) {
+void hash_expiry_index::insert(const item_table::entry& key, std::size_t memory) {
   const auto data = *key.value;
   by_due_time_.insert(expiry_index::entry_for(due_time(data), key, memory));
   by_deadline(data).insert(expiry_index::entry_for(deadline(data), key, memory));

@@ -28,8 +28,8 @@ class value_serializer {
 };
 
 /// Reads the length of a string.
-inline std::uint64_t read_string_size(snapshot_parser& in, std::size_t max_bytes = max_stored_string_bytes) {
-  return in.number(max_bytes, "string too long");
+inline std::uint64_t read_string_size(snapshot_parser& in) {
+  return in.number(max_stored_string_bytes, "string too long");
 }
 /// Reads the number of members of a list, a hash, a set or a sorted set.
 std::uint64_t read_collection_size(snapshot_parser& in);

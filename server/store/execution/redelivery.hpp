@@ -3,7 +3,6 @@
 // or returns the elements. See server/docs/design/clients.md.
 
 #include "server/cluster/log_payload.hpp"
-#include "server/cluster/versions.hpp"
 #include "server/store/execution/command_context.hpp"
 #include "server/store/execution/savepoint.hpp"
 

@@ -10,7 +10,6 @@
 
 #include "protocol/snapshot_format.hpp"
 #include "protocol/types.hpp"
-#include "server/cluster/versions.hpp"
 #include "server/store/types/member_format.hpp"
 
 namespace troupe::store {

@@ -87,8 +87,8 @@ void apply_shard_change(keyspace_state& state, const cluster::shard_change& chan
   if (!state.shard)
     shard_operations::check_first_change(state, change);
   const cluster::shard_state initial;
-  auto verdict = cluster::apply_change(state.shard ? *state.shard : initial, change, state.version,
-                                       state.entry_index, state.shared.now);
+  auto verdict = cluster::apply_change(state.shard ? *state.shard : initial, change, state.entry_index,
+                                       state.shared.now);
   if (auto* const refused = std::get_if<cluster::refusal>(&verdict))
     throw command_error{std::move(refused->message)};
   auto& step = std::get<cluster::transition>(verdict);

@@ -87,10 +87,7 @@ std::optional<bool> glob_match(std::string_view pattern, std::string_view text, 
 
 std::optional<bool> glob_matcher::matches(std::string_view pattern, std::string_view text) {
   steps_left_ += steps_per_byte * (text.size() + 1);
-  const auto before = steps_left_;
-  const auto result = glob_match(pattern, text, steps_left_);
-  steps_used_ += before - steps_left_;
-  return result;
+  return glob_match(pattern, text, steps_left_);
 }
 
 } // namespace troupe::store

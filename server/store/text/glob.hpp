@@ -17,12 +17,10 @@ class glob_matcher {
   /// Returns nullopt if the step limit is exceeded. The limit is shared by all calls and grows with the input
   /// length.
   std::optional<bool> matches(std::string_view pattern, std::string_view text);
-  std::uint64_t steps_used() const { return steps_used_; }
 
  private:
   static constexpr std::uint64_t steps_per_byte = 256; ///< enough for any pattern of ordinary length
   std::uint64_t steps_left_ = 10'000'000;
-  std::uint64_t steps_used_ = 0;
 };
 
 } // namespace troupe::store

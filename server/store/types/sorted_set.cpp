@@ -101,7 +101,6 @@ sorted_set sorted_set::rebuild_without(std::size_t first, std::size_t count,
   const auto lowest = at(first);
   const auto highest = at(first + count - 1);
   trees kept{trees_->ranks, {}};
-  // Splitting the tree would be faster, but entries before version 4 depend on its shape; see zset_range.cpp.
   for (; count > 0; --count) {
     poll();
     kept.ranks.erase_at(first);

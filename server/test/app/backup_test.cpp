@@ -209,18 +209,27 @@ TEST_CASE("recover: a FLUSHALL can be undone after compaction, by index and by t
   check_failure(dry_run(time), 2, "See --list");
 }
 
-TEST_CASE("golden: the directory and the backup of 0.2.0 are refused untouched, and the way over is named") {
-  const temp_directory home;
-  require_success(run_shell_command(
-      fmt::format("tar xzf {}/golden/refused-0.2.0.tar.gz -C {}", TROUPE_TEST_DIR, home.path())));
-  const auto digest = [&] {
-    return run_shell_command(fmt::format("cd {} && sha256sum alpha/* backup/*", home.path())).output;
-  };
-  const auto before = digest();
-  for (const auto* const name : {"alpha", "backup"})
-    check_failure(run_server_command(fmt::format("--port 0 --name alpha --data {}", home / name)), 2,
-                  "troupe-admin import");
-  CHECK(digest() == before);
+TEST_CASE(
+    "golden: directories and backups from before 0.7.0 are refused untouched, and the way out is named") {
+  constexpr std::string_view way_out = "Run 0.7.0";
+  for (const std::string_view version : {"0.5.0", "0.6.0"}) {
+    CAPTURE(version);
+    const temp_directory home;
+    require_success(run_shell_command(
+        fmt::format("tar xzf {}/golden/refused-{}.tar.gz -C {}", TROUPE_TEST_DIR, version, home.path())));
+    const auto digest = [&] {
+      return run_shell_command(fmt::format("find {} -type f | sort | xargs sha256sum", home.path())).output;
+    };
+    const auto before = digest();
+    for (const auto* const name : {"alpha", "backup"})
+      check_failure(
+          run_server_command(fmt::format("--port 0 --name alpha --data {}", home / name), "timeout 60"), 2,
+          way_out);
+    check_failure(run("backup", home / "alpha", home / "replayed"), 2, way_out);
+    check_failure(run("restore", home / "backup", home / "restored"), 2, way_out);
+    check_failure(run("verify", home / "backup"), 1, way_out);
+    CHECK(digest() == before);
+  }
 }
 
 void accept_kept_copy(const server_process& node, int slot) {
@@ -231,7 +240,7 @@ void accept_kept_copy(const server_process& node, int slot) {
   });
 }
 
-TEST_CASE("golden: the data directories and backups of releases since 0.3.0 are still read") {
+TEST_CASE("golden: the data directories and backups of 0.7.0 are read") {
   int releases = 0;
   for (const auto& release : std::filesystem::directory_iterator(TROUPE_TEST_DIR "/golden")) {
     if (!release.is_directory())

@@ -138,30 +138,6 @@ TEST_CASE_FIXTURE(listed_cluster,
   CHECK_MESSAGE(result.contains("several nodes: give --initial-cluster"), result.output);
 }
 
-TEST_CASE("starting: a removed option names its replacement, wherever it is given") {
-  const temp_directory home;
-  std::ofstream(home / "join.conf") << "join = 127.0.0.1:6379\n";
-  std::ofstream(home / "bootstrap.conf") << "bootstrap = true\n";
-  const auto data = "--port 0 --data " + home / "data";
-  for (const auto& [arguments, variable] : {std::pair<std::string, std::string>(data + " --bootstrap", ""),
-                                            {data + " --join 127.0.0.1:6379", ""},
-                                            {data + " --join=127.0.0.1:6379", ""},
-                                            {data + " --join-user admin", ""},
-                                            {data + " --config " + home / "join.conf", ""},
-                                            {data + " --config " + home / "bootstrap.conf", ""},
-                                            {data, "TROUPE_JOIN=127.0.0.1:6379"},
-                                            {data + " init", ""},
-                                            {"init " + home / "data", ""}}) {
-    const auto result = run_server_command(arguments, variable + " timeout 60");
-    INFO(result.output);
-    CHECK(result.status == 2);
-    CHECK(result.contains("has been removed"));
-    CHECK(result.contains("--initial-cluster"));
-    CHECK(std::ranges::count(result.output, '\n') == 1);
-    CHECK_FALSE(std::filesystem::exists(home / "data"));
-  }
-}
-
 TEST_CASE("starting: peer certificates without a list create no lone node") {
   const temp_directory home;
   const auto result = run_server_command(

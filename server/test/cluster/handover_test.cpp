@@ -18,7 +18,7 @@ struct lone_shard {
   /// The error, or nothing.
   std::string apply(const shard_change& change) {
     REQUIRE(is_valid(change));
-    auto result = apply_change(state, change, version, ++applied, time);
+    auto result = apply_change(state, change, ++applied, time);
     if (const auto* const refused = std::get_if<refusal>(&result))
       return refused->message;
     state = std::get<transition>(result).next;
@@ -71,7 +71,6 @@ struct lone_shard {
   std::string node;
   shard_state state;
   key_effect effect = key_effect::none;
-  std::uint32_t version = shard_recovery_version;
   log_index applied;
   wall_time time{1'000};
 };
@@ -252,16 +251,6 @@ TEST_CASE_FIXTURE(three_shards, "a move ends when its partner is removed by forc
     CHECK(c.state.kept_copy() != nullptr);
     CHECK(c.state.access(0) == slot_access::unassigned);
     CHECK(c.refuses(leave_cluster{}, "importing"));
-  }
-  SUBCASE("the entries of release 0.3.0 keep their results") {
-    a.version = c.version = 3;
-    a.passes(release_slot{id});
-    a.passes(remove_shard{"c"});
-    CHECK(a.state.recovery == recovery_record{});
-    c.passes(remove_shard{"a"});
-    CHECK(c.effect == key_effect::clear_staging);
-    CHECK(c.refuses(acquire_slot{"a", id}));
-    CHECK(c.state.access(0) == slot_access::unassigned);
   }
 }
 

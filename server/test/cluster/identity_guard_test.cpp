@@ -75,12 +75,4 @@ TEST_CASE("identity: without news of the incumbent, only a node with a new addre
   }
 }
 
-TEST_CASE_FIXTURE(connected_member, "identity: a refusal of release 0.3.0 does not bar a later downgrade") {
-  CHECK(identity.decide({0}, answer, start).outcome == kind::refused);
-  identity.on_disconnected(true);
-  CHECK(identity.decide({0}, vacant, start).outcome == kind::admitted);
-  identity.on_connected();
-  CHECK_FALSE(identity.can_challenge());
-}
-
 } // namespace troupe::test::identity_guard_test

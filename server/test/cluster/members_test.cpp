@@ -2,7 +2,7 @@
 
 #include "protocol/raft/membership_planner.hpp"
 #include "server/cluster/cluster_state.hpp"
-#include "server/cluster/stall_detector.hpp"
+#include "server/cluster/progress_watch.hpp"
 
 #include "test/support/core_fixture.hpp"
 
@@ -98,35 +98,35 @@ TEST_CASE("members: a delayed join does not replace a member that has restarted 
   CHECK(state.find("beta")->id == replica_id{3});
 }
 
-TEST_CASE("members: from version 4, a node cannot take the name of another") {
-  for (const std::uint32_t version : {3U, 4U}) {
-    cluster::cluster_state state(ids({1, 2}));
-    state.apply({{"first", 0}, 0, cluster::open_session{{1}, "alpha", "", version}});
-    state.apply({{"second", 0}, 0, cluster::open_session{{2}, "beta", "", version}});
-    state.apply({{"third", 0}, 0, cluster::open_session{{2}, "alpha", "second", version}});
-    CHECK(state.find_by_session("third")->name == (version == 3 ? "alpha" : "beta"));
-  }
+TEST_CASE("members: a node cannot take the name of another") {
+  constexpr auto version = cluster::latest_cluster_version;
+  cluster::cluster_state state(ids({1, 2}));
+  state.apply({{"first", 0}, 0, cluster::open_session{{1}, "alpha", "", version}});
+  state.apply({{"second", 0}, 0, cluster::open_session{{2}, "beta", "", version}});
+  state.apply({{"third", 0}, 0, cluster::open_session{{2}, "alpha", "second", version}});
+  CHECK(state.find_by_session("third")->name == "beta");
 }
 
 TEST_CASE("members: the cluster version rises once all support it, and older nodes cannot join") {
+  constexpr auto current = cluster::latest_cluster_version, next = current + 1;
   cluster::cluster_state state(ids({1, 2}));
   const auto open = [&](replica_id id, std::uint32_t version) {
     administer(state, cluster::open_session{id, to_string(id), "", version});
   };
   CHECK(state.version() == 1);
-  open({1}, 3);
+  open({1}, next);
   CHECK(state.version() == 1);
-  open({2}, 2);
-  CHECK(state.version() == 2);
+  open({2}, current);
+  CHECK(state.version() == current);
   const auto join = [&](std::uint32_t version) {
     return administer(state, join_request(state, "c", version)).reply;
   };
-  CHECK(join(1).starts_with("-ERR this troupe-server is older"));
-  CHECK(join(3) == ":3\r\n");
-  CHECK(state.version() == 2);
+  CHECK(join(current - 1).starts_with("-ERR this troupe-server is older"));
+  CHECK(join(next) == ":3\r\n");
+  CHECK(state.version() == current);
   administer(state, cluster::remove_member{"0002"});
-  CHECK(state.version() == 3);
-  CHECK(state.all_members_run(3));
+  CHECK(state.version() == next);
+  CHECK(state.all_members_run(next));
   CHECK(administer(state, cluster::request_checksum{}).is_checksum_requested);
   CHECK(administer(state, cluster::request_transfer{"c"}).transferee == replica_id{3});
 }
@@ -224,8 +224,8 @@ TEST_CASE("data loss: only the rejection of an append sent after the acknowledge
 }
 
 TEST_CASE("a member is stalled only while it lags and makes no progress") {
-  cluster::stall_detector idle, slow, stuck;
-  for (std::uint64_t second = 0; second <= cluster::stall_detector::max_stuck_intervals; ++second) {
+  cluster::progress_watch idle, slow, stuck;
+  for (std::uint64_t second = 0; second <= cluster::progress_watch::max_stuck_intervals; ++second) {
     CHECK_FALSE(stuck.is_stalled());
     idle.observe({100}, {100});
     slow.observe({second}, {100});

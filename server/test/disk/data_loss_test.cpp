@@ -1,7 +1,7 @@
 // The clean-shutdown marker, setting a log aside, and forced recovery.
 
-#include "actors/disk/salvage.hpp"
 #include "server/disk/rejoin.hpp"
+#include "server/disk/salvage.hpp"
 #include "test/actors/disk/disk_support.hpp"
 
 namespace troupe::test::disk_data_loss_test {
@@ -116,6 +116,29 @@ TEST_CASE("data loss: salvage stops at the first missing entry") {
   CHECK(disk::salvage(files).entries.size() == in_first_segment);
   files.remove(disk::segment_name(1));
   CHECK_THROWS_WITH(disk::salvage(files), doctest::Contains("nothing can be recovered"));
+}
+
+TEST_CASE("salvage: batch records inside a torn value are not taken for real ones") {
+  const auto name = disk::segment_name(1);
+  const auto write_value = [&](testkit::virtual_disk& files, const std::string& value) {
+    disk::disk_log log(files, test_identity, {.segment_bytes = 4 << 10});
+    append_entries(log, 1, 1);
+    raft::storage_write write;
+    write.entries = {make_entry(2, 1, raft::entry_data(value))};
+    persist(log, write);
+    return files.read(name).find(value);
+  };
+  testkit::virtual_disk rehearsal({1, 1}), files({1, 1});
+  const auto offset = write_value(rehearsal, std::string(4 * disk::batch_record_bytes, 'p'));
+  REQUIRE(offset != std::string::npos);
+  std::string forged;
+  for (const std::uint64_t key : {0U, 1U, 2U, 3U})
+    disk::write_record(disk::batch_record{key, offset + forged.size()}, forged);
+  REQUIRE(write_value(files, forged) == offset);
+  const auto tear = offset + forged.size() - disk::batch_record_bytes;
+  files.sync(name);
+  files.overwrite(name, tear, std::string(files.read(name).size() - tear, '\0'));
+  CHECK(disk::salvage(files).entries.size() == 1);
 }
 
 } // namespace troupe::test::disk_data_loss_test

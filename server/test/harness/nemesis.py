@@ -13,7 +13,7 @@ class Nemesis:
     def __init__(self, machines, faults, aims_at_leaders=False):
         """`faults` names the methods to draw from, unless TROUPE_FAULTS does."""
         self.machines, self.cluster, self.aims_at_leaders = machines, machines.cluster, aims_at_leaders
-        self.faults = os.environ.get("TROUPE_FAULTS", faults).replace("kill", "crash").split()  # the former name
+        self.faults = os.environ.get("TROUPE_FAULTS", faults).split()
         self.counts, self.snapshots = collections.Counter(), set()
 
     def strike(self, seconds, fault=None):

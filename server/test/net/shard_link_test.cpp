@@ -271,7 +271,7 @@ TEST_CASE_FIXTURE(fixture, "shard link: neither end may use a name that is not i
 TEST_CASE_FIXTURE(fixture,
                   "shard link: a hostile frame closes the connection, and nothing after it is delivered") {
   std::string bytes, reason = "malformed frame";
-  SUBCASE("empty") { bytes.assign(4, '\0'); }
+  SUBCASE("no message") { bytes.assign("\1\0\0\0\0", 5); } // an empty frame would be a receipt
   SUBCASE("a frame of the own shard") { peer::append_frame(bytes, peer::raft_frame{timeout_now{{2}}}); }
   SUBCASE("too large") { std::tie(bytes, reason) = std::pair("\xff\xff\xff\x7f", "frame too large"); }
   SUBCASE("a slot out of range") {

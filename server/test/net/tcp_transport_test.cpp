@@ -73,10 +73,7 @@ TEST_CASE_FIXTURE(transport_fixture,
       std::get<peer::router_frame>(next_frame()).message));
 }
 
-TEST_CASE_FIXTURE(transport_fixture, "tcp transport: only a peer that has announced receipts gets them") {
-  bool uses_receipts = false;
-  SUBCASE("release 0.4.0") {}
-  SUBCASE("this release") { uses_receipts = true; }
+TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a node announces receipts, and sends them") {
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
   const auto send = [this](const std::vector<peer::frame>& list) {
@@ -89,10 +86,9 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: only a peer that has announ
       {peer::peer_protocol_version, "cluster", peer, "beta", listener.local_endpoint().port()}}});
   CHECK(std::get<peer::acceptance>(next_frame()).uses_receipts.value);
   const peer::frame data = peer::router_frame{cluster::removed_notice{std::string(20'000, 'x')}};
-  send({peer::acceptance{{}, {uses_receipts}}, data});
-  if (uses_receipts)
-    CHECK(std::get<cluster::receipt>(next_frame()).bytes ==
-          sizeof(peer::frame_length) + encoding::encoded_size(data));
+  send({peer::acceptance{{}, {true}}, data});
+  CHECK(std::get<cluster::receipt>(next_frame()).bytes ==
+        sizeof(peer::frame_length) + encoding::encoded_size(data));
   send({peer::echo{}});
   CHECK(std::holds_alternative<peer::echo>(next_frame()));
 }

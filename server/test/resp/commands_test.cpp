@@ -289,10 +289,10 @@ TEST_CASE_FIXTURE(redis_fixture, "the last voter cannot be removed") {
   auto& members = status.members;
   members.resize(2);
   members[0].name = "alpha";
-  members[0].role = "voter";
-  members[1].role = "learner";
+  members[0].role = resp::member_role::voter;
+  members[1].role = resp::member_role::learner;
   CHECK(send("TROUPE REMOVE alpha\r\n").starts_with("-ERR cannot remove the last voter"));
-  members[1].role = "voter";
+  members[1].role = resp::member_role::voter;
   CHECK(send("TROUPE REMOVE alpha\r\n").empty());
   CHECK(pending_count() == 1);
 }

@@ -23,15 +23,15 @@ using condition = cluster::member_condition;
 
 TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
   resp::cluster_status status;
-  status.id = "2";
+  status.id = replica_id{2};
   status.members.resize(2);
   auto &leader = status.members[0], &self = status.members[1];
   const auto reason = [&] { return resp::unready_reason(status); };
   CHECK(reason() == "the node is not a member of a cluster");
-  self.id = "2";
-  self.role = "learner";
+  self.id = replica_id{2};
+  self.role = resp::member_role::learner;
   CHECK(reason() == "the node has no contact with a leader");
-  leader.role = "voter";
+  leader.role = resp::member_role::voter;
   leader.is_leader = true;
   CHECK(reason() == "the node has no contact with a leader");
   leader.condition = condition::online;
@@ -54,10 +54,10 @@ TEST_CASE("the warning about a stalled member tells a missing link from a slow n
   resp::cluster_status status;
   status.members.resize(2);
   auto &leader = status.members[0], &follower = status.members[1];
-  leader.id = to_string(replica_id{1});
+  leader.id = replica_id{1};
   leader.is_leader = true;
   leader.condition = follower.condition = condition::online;
-  follower.id = to_string(replica_id{2});
+  follower.id = replica_id{2};
   follower.name = "beta";
   CHECK(resp::condition_warning(status, follower) == "");
   follower.condition = condition::stalled;
@@ -73,24 +73,24 @@ TEST_CASE("the warning about a stalled member tells a missing link from a slow n
 
 TEST_CASE("a learner is ready only if it stays a learner") {
   resp::cluster_status status;
-  status.id = "0";
+  status.id = replica_id{0};
   status.condition = condition::online;
-  const auto add = [&](const char* role) {
+  const auto add = [&](resp::member_role role) {
     auto& member = status.members.emplace_back();
-    member.id = std::to_string(status.members.size() - 1);
+    member.id = {static_cast<std::uint16_t>(status.members.size() - 1)};
     member.role = role;
-    member.is_leader = member.id == "1";
+    member.is_leader = member.id == replica_id{1};
     member.condition = condition::online;
   };
   const auto reason = [&] { return resp::unready_reason(status); };
-  add("learner");
-  add("voter");
+  add(resp::member_role::learner);
+  add(resp::member_role::voter);
   CHECK(reason() == "");
-  add("voter");
+  add(resp::member_role::voter);
   CHECK(reason() == "the node is about to become a voter");
-  add("voter");
+  add(resp::member_role::voter);
   CHECK(reason() == "");
-  add("learner");
+  add(resp::member_role::learner);
   CHECK(reason() == "the node is about to become a voter");
   status.members.back().condition = condition::unreachable;
   CHECK(reason() == "");
@@ -128,12 +128,12 @@ TEST_CASE("metrics: errors are counted by code, and a made-up code cannot break 
 
 TEST_CASE("a refused write is a problem for five seconds, even if the status shows no cause") {
   redis_fixture fixture;
-  fixture.status.id = "1";
+  fixture.status.id = replica_id{1};
   fixture.status.condition = condition::online;
   fixture.status.members.assign(1, {});
   auto& self = fixture.status.members.front();
-  self.id = "1";
-  self.role = "voter";
+  self.id = replica_id{1};
+  self.role = resp::member_role::voter;
   self.is_leader = true;
   self.condition = condition::online;
   fixture.report_status();
@@ -150,11 +150,11 @@ TEST_CASE("a refused write is a problem for five seconds, even if the status sho
 
 TEST_CASE("metrics: each reason for which writes fail has its label") {
   resp::cluster_status status;
-  status.id = "1";
+  status.id = replica_id{1};
   status.condition = condition::online;
   auto& self = status.members.emplace_back();
-  self.id = "1";
-  self.role = "voter";
+  self.id = replica_id{1};
+  self.role = resp::member_role::voter;
   self.is_leader = true;
   self.condition = condition::online;
   CHECK(resp::find_problems(status).empty());
@@ -185,12 +185,12 @@ TEST_CASE("metrics: each reason for which writes fail has its label") {
 TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   redis_fixture fixture;
   auto& status = fixture.status;
-  status.id = "0001";
+  status.id = replica_id{1};
   status.applied_index = 70;
   status.members.resize(2);
-  status.members[0].id = "0001";
+  status.members[0].id = replica_id{1};
   status.members[0].name = "alpha";
-  status.members[1].id = "0002";
+  status.members[1].id = replica_id{2};
   status.members[1].name = "b\"\\";
   status.members[1].is_leader = true;
   status.members[1].condition = condition::online;

@@ -207,9 +207,9 @@ TEST_CASE("the table of watched absent keys evicts the least recently watched on
   CHECK(table.version_of({0, 2}) == 0);
 }
 
-TEST_CASE("WATCH accepts an absent key during a rolling upgrade") {
-  node_fixture node({.remote_version = 2});
-  REQUIRE(node.local().state().keyspace().state().version == 2);
+TEST_CASE("WATCH accepts an absent key beside a node of the next version") {
+  node_fixture node({.remote_version = store::latest_cluster_version + 1});
+  REQUIRE(node.local().state().keyspace().state().version == store::latest_cluster_version);
   CHECK(node.send(node.first, "WATCH w;SET w 1;MULTI;EXEC") == "OK; OK; OK; nil");
 }
 

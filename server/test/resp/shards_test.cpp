@@ -56,7 +56,8 @@ struct two_shards : new_shard {
             {node_of("bb", "x", 2, true), node_of("bb", "y", 3, false)}};
   }
   /// The status arrives from the first node that it lists.
-  void report(const cluster::shard_status& status) {
+  void report(cluster::shard_status status) {
+    status.version.value = cluster::latest_cluster_version;
     const auto& sender = status.nodes.front().node;
     deliver(cluster::from_shard{{status.state.name, sender.name, sender.peer_address}, status});
   }

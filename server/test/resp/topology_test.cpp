@@ -15,18 +15,18 @@ using resp::topology;
 struct follower : redis_fixture {
   explicit follower(topology shape, service port = service::data)
       : redis_fixture({.service = port, .topology = shape}) {
-    status.endpoints = {{.id = "1",
+    status.endpoints = {{.id = {1},
                          .port = 1,
                          .peer_port = 11,
                          .applied_index = 7,
                          .condition = cluster::member_condition::online},
-                        {.id = "2",
+                        {.id = {2},
                          .host = "b",
                          .port = 2,
                          .is_leader = true,
                          .was_leader = true,
                          .condition = cluster::member_condition::online},
-                        {.id = "3", .host = "c", .port = 3, .condition = cluster::member_condition::loading}};
+                        {.id = {3}, .host = "c", .port = 3, .condition = cluster::member_condition::loading}};
     report_status();
   }
 
@@ -120,7 +120,7 @@ TEST_CASE("only the discovery commands of Redis Cluster use an older status, and
   leader.condition = cluster::member_condition::online;
   node.expect({{"ROLE", "connected"}});
   leader.is_leader = leader.was_leader = false;
-  CHECK(node.call("CLUSTER REPLICAS " + resp::cluster_node_id("", "2")) ==
+  CHECK(node.call("CLUSTER REPLICAS " + resp::cluster_node_id("", "0002")) ==
         "ERR The specified node is not a master");
 }
 
@@ -143,7 +143,7 @@ TEST_CASE("SENTINEL CKQUORUM and FAILOVER count only reachable voters") {
   auto& members = node.status.members;
   members.resize(3);
   for (auto& member : members)
-    member.role = "voter";
+    member.role = resp::member_role::voter;
   members[0].is_leader = true;
   members[0].condition = cluster::member_condition::online;
   node.expect({{"SENTINEL CKQUORUM mymaster", "NOQUORUM 1"}, {"SENTINEL FAILOVER mymaster", "NOGOODSLAVE"}});

@@ -18,7 +18,8 @@ constexpr replica_id own_id{1}, other_id{2};
 /// One of two nodes, whose log begins with the sessions of their previous runs.
 class restarted_node {
  public:
-  explicit restarted_node(actors::startup_work startup = {})
+  explicit restarted_node(actors::startup_work startup = {},
+                          std::uint32_t peer_version = store::latest_cluster_version)
       : node({.self = {own_id, "alpha", ""},
               .session = "new",
               .initial_members = {own_id, other_id},
@@ -28,7 +29,7 @@ class restarted_node {
              host_, {.clock = [this] { return now; }}) {
     run(actors::start{});
     add_session(own_id, "old", "");
-    add_session(other_id, "peer", "");
+    add_session(other_id, "peer", "", peer_version);
   }
 
   void add(cluster::operation write, std::string session = "") {
@@ -38,6 +39,11 @@ class restarted_node {
   void add_write() { add(cluster::run_command{to_command("INCR k")}); }
   void add_checksum(bool takes_snapshot = false) {
     add(cluster::by_node(cluster::request_checksum{takes_snapshot}));
+  }
+  void add_session(replica_id member, std::string session, std::string replaces,
+                   std::uint32_t version = store::latest_cluster_version) {
+    add(cluster::open_session{member, "n" + to_string(member), std::move(replaces), version},
+        std::move(session));
   }
   void add_own_session() { add_session(own_id, "new", "old"); }
   /// The entries that have been added since the last call.
@@ -77,11 +83,6 @@ class restarted_node {
   bool is_loading = false, has_been_loading = false;
 
  private:
-  void add_session(replica_id member, std::string session, std::string replaces) {
-    add(cluster::open_session{member, "n" + to_string(member), std::move(replaces),
-                              store::latest_cluster_version},
-        std::move(session));
-  }
   void on_applying(const raft::entry* entry, std::size_t, bool) {
     if (entry == nullptr)
       return;
@@ -107,6 +108,40 @@ class restarted_node {
 } // namespace
 
 TEST_SUITE_BEGIN("router: catching up");
+
+TEST_CASE("a node replays entries of version 6, but serves only if they reach 7") {
+  for (const bool is_upgraded : {false, true}) {
+    restarted_node alpha({}, 6);
+    alpha.add_write();
+    alpha.run(alpha.take_commit());
+    if (is_upgraded)
+      alpha.add_session(other_id, "upgraded", "peer");
+    alpha.add_own_session();
+    const auto error = alpha.node.step(alpha.now, alpha.take_commit()).fatal_error;
+    CHECK(error.value_or("") == (is_upgraded ? "" : cluster::outdated_data_error(6)));
+  }
+}
+
+TEST_CASE("a node stops at a write or a snapshot of version 5") {
+  restarted_node alpha({}, 5);
+  router::effects effects;
+  SUBCASE("a write") {
+    alpha.add_write();
+    effects = alpha.node.step(alpha.now, alpha.take_commit());
+    CHECK(alpha.applied() == 2);
+  }
+  SUBCASE("a snapshot") {
+    store::replicated_store old({own_id});
+    const cluster::log_payload opened{{"old"}, 0, cluster::open_session{own_id, "alpha", "", 5}};
+    old.apply({{1}, {1}, cluster::encode_payload(opened)}, &opened, {});
+    const raft::snapshot sent{{9}, {1}, {{own_id}, {}}, raft::make_snapshot_data(serialize(old))};
+    effects = alpha.step(
+        actors::install_snapshot{.snapshot = std::make_shared<raft::snapshot>(sent), .is_from_leader = true});
+    for (; !effects.fatal_error && alpha.node.state().loading(); alpha.now = alpha.now + 1ms)
+      effects = alpha.node.step(alpha.now, router::next_step{alpha.now});
+  }
+  CHECK(effects.fatal_error.value_or("") == cluster::outdated_data_error(5));
+}
 
 TEST_CASE("a restart pauses for the last checksum, and skips the earlier ones") {
   for (const bool takes_snapshot : {false, true})

@@ -11,7 +11,7 @@ namespace troupe::test {
 struct router_setup {
   resp::topology topology = resp::topology::standalone;
   router::options options = {};
-  /// The highest cluster version of the remote node, and thus of the cluster.
+  /// The highest cluster version of the remote node.
   std::uint32_t remote_version = store::latest_cluster_version;
   /// The nodes never get each other's status reports.
   bool loses_reports = false;

@@ -19,10 +19,8 @@ const std::vector<std::string> none;
 constexpr resp::window_limits small_window{1'000, 16'000, 32'000};
 
 struct paced_cluster : server_fixture {
-  explicit paced_cluster(std::uint32_t version = store::latest_cluster_version)
-      : server_fixture({.server = {.version = version,
-                                   .snapshot_after_bytes = 64 << 20,
-                                   .write_window = small_window}}) {
+  paced_cluster()
+      : server_fixture({.server = {.snapshot_after_bytes = 64 << 20, .write_window = small_window}}) {
     leader = elect();
     run_for(3s);
     follower = leader == node_a ? node_b : node_a;
@@ -222,19 +220,6 @@ TEST_CASE_FIXTURE(paced_cluster, "bulk job: a command that blocks leaves the win
   const auto worker = submit(follower, "BLPOP " + std::string(40'000, 'q') + " 0");
   CHECK(testkit::chaos::check_windows_are_empty(*this) == none);
   CHECK(read(worker).empty());
-}
-
-TEST_CASE("bulk job: until the cluster version rises, a node paces by its own applying") {
-  paced_cluster cluster(cluster::flow_control_version - 1);
-  cluster.shut_down(cluster.follower);
-  cluster.set_version(cluster.follower, store::latest_cluster_version);
-  cluster.start(cluster.follower);
-  cluster.run_for(3s);
-  cluster.set_apply_rate(cluster.follower, 200'000);
-  const auto job = cluster.send_job(cluster.follower, 300);
-  cluster.run_for(500ms);
-  CHECK(cluster.has_info(cluster.follower, "raft_paced_clients:1"));
-  CHECK(cluster.finishes(job, 300, 3s));
 }
 
 } // namespace troupe::test::bulk_job_test

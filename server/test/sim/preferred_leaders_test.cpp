@@ -1,6 +1,5 @@
 // `preferred-leaders` in whole servers. All times are virtual.
 
-#include "server/cluster/versions.hpp"
 #include "server/sim/server_chaos.hpp"
 #include "server/sim/shards/sharded_chaos.hpp"
 #include "server/test/sim/server_fixture.hpp"
@@ -186,20 +185,11 @@ TEST_CASE_FIXTURE(preference_fixture,
   CHECK(transfers() == 0);
 }
 
-TEST_CASE("preferred leader: the setting and the option wait until all members support them") {
+TEST_CASE("preferred leader: the option becomes the setting") {
   testkit::server_cluster_options options;
-  options.server.version = cluster::preferred_leaders_version - 1;
   options.server.preferred_leaders = {node_c};
   preference_fixture cluster(options);
-  for (const auto node : cluster.ids()) {
-    CHECK(cluster.call(node_a, "CONFIG SET preferred-leaders server-1") ==
-          "-ERR preferred-leaders can be set only when all members support it: upgrade them first\r\n");
-    CHECK(cluster.call(node_a, "CONFIG GET preferred-leaders").ends_with("$0\r\n\r\n"));
-    cluster.set_version(node, cluster::preferred_leaders_version);
-    cluster.restart(node);
-    cluster.run_for(3s);
-  }
-  CHECK(cluster.warnings.find("--preferred-leaders takes effect once") != std::string::npos);
+  cluster.restart(node_c); // that ends the pause after the fixture's transfer
   CHECK(cluster.leads_within(node_c, 20s));
   CHECK(cluster.call(node_a, "CONFIG GET preferred*") ==
         "*2\r\n$17\r\npreferred-leaders\r\n$8\r\nserver-2\r\n");

@@ -205,22 +205,6 @@ TEST_CASE_FIXTURE(queue_fixture, "an export has a held element, and a key of ano
   CHECK(warnings.find("discarding 1 undelivered elements of key") != std::string::npos);
 }
 
-TEST_CASE("redeliver-pops can be set only when all members support it") {
-  testkit::server_cluster_options options;
-  options.server.version = cluster::redelivery_version - 1;
-  server_fixture cluster(options);
-  for (const auto node : cluster.ids()) {
-    REQUIRE(cluster.call(node_a, "SET k v") == "+OK\r\n");
-    CHECK(cluster.call(node_a, "CONFIG SET redeliver-pops jobs").find("upgrade them first") !=
-          std::string::npos);
-    cluster.crash(node);
-    cluster.set_version(node, cluster::redelivery_version);
-    cluster.start(node);
-    cluster.run_for(3s);
-  }
-  CHECK(cluster.call(node_a, "CONFIG SET redeliver-pops jobs") == "+OK\r\n");
-}
-
 TEST_CASE_FIXTURE(shards_fixture,
                   "a slot moves with its held elements, but waits a moment for confirmations") {
   REQUIRE(call(source, "CONFIG SET redeliver-pops *") == ok);

@@ -28,9 +28,7 @@ bool advances_past(move_stage stage, const cluster::shard_message& message) {
 shards_fixture::shards_fixture(const shards_fixture_options& options)
     : sharded_cluster(1), slot_chunk_bytes_(options.slot_chunk_bytes.value_or(chunk_bytes)) {
   for (std::size_t index = 0; index < options.shards; ++index)
-    start_shard(options.replicas,
-                {.version = index == target ? options.target_version : store::latest_cluster_version,
-                 .wall_clock_offset = index == target ? options.target_clock_offset : 0ms});
+    start_shard(options.replicas, {.wall_clock_offset = index == target ? options.target_clock_offset : 0ms});
   if (options.owners == 0)
     return;
   const auto forming = form_shards(*this, options.owners);

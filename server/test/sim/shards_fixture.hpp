@@ -25,7 +25,6 @@ struct shards_fixture_options {
   std::size_t owners = 2; ///< the others begin without slots. 0: the shards have not met either
   std::size_t replicas = 3;
   std::chrono::milliseconds target_clock_offset{0};
-  std::uint32_t target_version = store::latest_cluster_version;
   std::optional<std::size_t> slot_chunk_bytes{}; ///< instead of `shards_fixture::chunk_bytes`
 };
 

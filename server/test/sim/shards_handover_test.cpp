@@ -325,34 +325,22 @@ TEST_CASE_FIXTURE(shards_fixture, "shards: a move waits for a target that has ch
   check_filled();
 }
 
-TEST_CASE("shards: a large value moves to an old shard only after its upgrade") {
-  shards_fixture shards({.target_version = 3});
-  shards.fill();
-  REQUIRE(shards.move(0, 1) == shards.ok);
-  REQUIRE(shards.call(1, "SETRANGE {b}large 200000 x") == ":200001\r\n");
-  REQUIRE(shards.move(1, 0) == shards.ok);
-  shards.run_for(1s);
-  SUBCASE("the source knows that") {
-    CHECK(is_error(shards.move(0, 1), "is too large for the target's cluster version"));
-  }
-  SUBCASE("the source is of release 0.3.0") { // it is told a version that makes it send the value
-    shards.network().set_filter([&](const packet& sent) {
-      return !replace_status(shards, sent, [](cluster::shard_status& status) {
-        status.version.value = store::latest_cluster_version;
+TEST_CASE_FIXTURE(shards_fixture, "shards: no slot moves to or from a shard that is older than 0.7.0") {
+  fill();
+  for (const auto& [from, to] : {std::pair(source, target), std::pair(target, source)}) {
+    network().set_filter([&](const packet& sent) {
+      return !replace_status(*this, sent, [](cluster::shard_status& status) {
+        status.version.value = cluster::oldest_cluster_version - 1;
       });
     });
-    shards.run_for(1s);
-    CHECK(is_error(shards.move(0, 1), "refused it: a key is too large for its cluster version"));
-    shards.proceed();
+    run_for(2s);
+    const auto reply = move(from, to);
+    CHECK_MESSAGE(is_error(reply, "older than 0.7.0; upgrade all its nodes first"), reply);
+    proceed();
+    run_for(2s);
+    CHECK(move(from, to) == ok);
   }
-  for (const auto id : shards.shard(1).ids()) {
-    shards.shard(1).shut_down(id);
-    shards.shard(1).set_version(id, store::latest_cluster_version);
-    shards.shard(1).start(id);
-    shards.run_for(3s);
-  }
-  CHECK(shards.move(0, 1) == shards.ok);
-  shards.check_filled();
+  check_filled();
 }
 
 // While scripts are waiting, the leader tries every write before it proposes it, and reverts it.

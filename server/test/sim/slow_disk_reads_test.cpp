@@ -10,15 +10,11 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr std::uint32_t version_of_0_3_0 = 3;
-
-/// Messages between nodes take 1 ms. The simulator reports a `confirm_request` to an older node as a
-/// violation.
+/// Messages between nodes take 1 ms.
 class slow_disk_fixture : public server_fixture {
  public:
-  explicit slow_disk_fixture(std::size_t size = 3, const std::string& mode = "quorum",
-                             std::uint32_t version = store::latest_cluster_version)
-      : server_fixture(options_for(size, version)) {
+  explicit slow_disk_fixture(std::size_t size = 3, const std::string& mode = "quorum")
+      : server_fixture({.replicas = size, .network = {.delay = 1ms, .jitter = {}}}) {
     run_for(3s);
     REQUIRE(put("k", "v"));
     REQUIRE(call(elect(), "CONFIG SET read-consistency " + mode) == "+OK\r\n");
@@ -51,13 +47,6 @@ class slow_disk_fixture : public server_fixture {
     set_version(node, version);
     start(node);
     run_for(3s);
-  }
-
- private:
-  static testkit::server_cluster_options options_for(std::size_t size, std::uint32_t version) {
-    testkit::server_cluster_options options{.replicas = size, .network = {.delay = 1ms, .jitter = {}}};
-    options.server.version = version;
-    return options;
   }
 };
 
@@ -126,33 +115,28 @@ TEST_CASE("a leader steps down if its followers' disks hang, although they confi
   }
 }
 
-TEST_CASE("reads wait for disks until the last node is upgraded, so that any node can go back") {
-  slow_disk_fixture cluster(3, "quorum", version_of_0_3_0);
-  cluster.restart_as(store::latest_cluster_version, node_a);
-  cluster.restart_as(store::latest_cluster_version, node_b);
-  cluster.transfer_leadership(cluster.elect(), node_a);
-  cluster.run_for(2s);
-  REQUIRE(cluster.elect() == node_a);
-  CHECK(cluster.leader_read_ms_during_sync() > 350);
-  REQUIRE(cluster.call(node_a, "TROUPE CHECKSUM") == "+OK\r\n");
-  cluster.run_for(1s);
-  CHECK(cluster.last_checksum(node_a).is_comparable(cluster.last_checksum(node_c)));
-
-  cluster.restart_as(version_of_0_3_0, node_b);
-  cluster.restart_as(store::latest_cluster_version, node_c);
-  CHECK(cluster.leader_read_ms_during_sync() > 350);
-  CHECK(cluster.call(node_c, "INFO raft").find("raft_cluster_version:3\r") != std::string::npos);
-  cluster.restart_as(store::latest_cluster_version, node_b);
+TEST_CASE("a node can go back until the last one is upgraded, and reads wait for no disk meanwhile") {
+  constexpr auto current = store::latest_cluster_version, next = testkit::next_cluster_version;
+  slow_disk_fixture cluster;
+  const auto has_version = [&](std::uint32_t version) {
+    return cluster.call(node_c, "INFO raft").find(fmt::format("raft_cluster_version:{}\r", version)) !=
+           std::string::npos;
+  };
+  cluster.restart_as(next, node_a);
+  cluster.restart_as(next, node_b);
+  cluster.restart_as(current, node_b);
+  cluster.restart_as(next, node_c);
   CHECK(cluster.leader_read_ms_during_sync() == 2);
-  CHECK(cluster.call(node_c, "INFO raft")
-            .find(fmt::format("raft_cluster_version:{}\r", store::latest_cluster_version)) !=
-        std::string::npos);
+  CHECK(has_version(current));
+  cluster.restart_as(next, node_b);
+  CHECK(cluster.leader_read_ms_during_sync() == 2);
+  CHECK(has_version(next));
 }
 
-TEST_CASE("an older node that was removed is not asked to confirm while it is still a voter") {
-  slow_disk_fixture cluster(3, "quorum", version_of_0_3_0);
-  cluster.restart_as(store::latest_cluster_version, node_a);
-  cluster.restart_as(store::latest_cluster_version, node_b);
+TEST_CASE("an older node that was removed still confirms reads while it is a voter") {
+  slow_disk_fixture cluster;
+  cluster.restart_as(testkit::next_cluster_version, node_a);
+  cluster.restart_as(testkit::next_cluster_version, node_b);
   cluster.transfer_leadership(cluster.elect(), node_a);
   cluster.run_for(2s);
   // The leader cannot do without the vote of the older node, which does not know that.
@@ -161,7 +145,7 @@ TEST_CASE("an older node that was removed is not asked to confirm while it is st
   REQUIRE(cluster.call(node_c, "TROUPE REMOVE " + cluster.name_of(node_c)) == "+OK\r\n");
   cluster.crash(node_b);
   cluster.run_for(3s);
-  REQUIRE(cluster.state(node_a).cluster().version() == store::latest_cluster_version);
+  REQUIRE(cluster.state(node_a).cluster().version() == testkit::next_cluster_version);
   REQUIRE(cluster.core(node_a).active_configuration().is_voter(node_c));
   CHECK(cluster.read_ms(node_a) == 2);
 }

@@ -28,8 +28,7 @@ std::string random_bytes(std::size_t count) {
 
 /// Three nodes, where the key `k` is `old`.
 struct slow_fixture : server_fixture {
-  explicit slow_fixture(std::uint32_t version = store::latest_cluster_version)
-      : server_fixture({.server = {.version = version, .snapshot_after_bytes = 64 << 20}}) {
+  slow_fixture() : server_fixture({.server = {.snapshot_after_bytes = 64 << 20}}) {
     run_for(5s);
     head = elect();
     first = followers().at(0);
@@ -412,26 +411,6 @@ TEST_CASE_FIXTURE(slow_fixture, "slow links: a committed entry reaches a followe
   const auto index = state(head).applied();
   CHECK(run_until([&] { return state(first).applied() >= index; }, now() + 65s));
   CHECK(has_kept_leader());
-}
-
-TEST_CASE("slow links: a frame to a node that reports no progress can finish") {
-  slow_fixture cluster(4);
-  cluster.crash(cluster.second);
-  cluster.set_version(cluster.second, store::latest_cluster_version);
-  cluster.start(cluster.second);
-  cluster.run_for(3s);
-  cluster.transfer_leadership(cluster.head, cluster.second);
-  cluster.run_for(2s);
-  duration limit = 11s;
-  SUBCASE("at the first attempt") { cluster.limit(cluster.second, cluster.first); }
-  SUBCASE("after the backoff, on a much slower link") {
-    cluster.limit(cluster.second, cluster.first, rate / 3);
-    limit = 90s;
-  }
-  REQUIRE(cluster.await_reply(cluster.write_large(cluster.second, 10)) == ok);
-  const auto index = cluster.state(cluster.second).applied();
-  CHECK(cluster.run_until([&] { return cluster.state(cluster.first).applied() >= index; },
-                          cluster.now() + limit));
 }
 
 TEST_CASE_FIXTURE(server_fixture, "slow links: a snapshot reaches the only follower without an election") {

@@ -177,7 +177,7 @@ TEST_CASE("checksums of different program versions are not compared") {
   run_checksum();
   CHECK(cluster.last_checksum(upgraded).version == cluster::checksum_version(store::latest_cluster_version));
   cluster.crash(upgraded);
-  cluster.set_version(upgraded, store::latest_cluster_version + 1);
+  cluster.set_version(upgraded, testkit::next_cluster_version);
   cluster.start(upgraded);
   CHECK(cluster.last_checksum(upgraded).index == log_index{}); // the old version wrote its snapshot
   run_checksum();

@@ -59,16 +59,8 @@ TEST_CASE("only commands that can count from now may set a relative TTL") {
 }
 
 TEST_CASE("released cluster versions gain no new commands") {
-  std::map<std::uint32_t, std::size_t> commands;
-  for (const auto* const info : store::all_commands())
-    ++commands[info->version];
-  CHECK(commands[1] == 152);
-  CHECK(commands[2] == 40);
-  CHECK(commands[3] == 35);
-  CHECK(commands[4] == 2);
-  CHECK(commands[5] == 0);
-  CHECK(commands[6] == 0);
-  CHECK(commands[7] == 0);
+  const auto is_released = [](const auto* info) { return info->version <= cluster::oldest_cluster_version; };
+  CHECK(std::ranges::count_if(store::all_commands(), is_released) == 229);
 }
 
 TEST_CASE("SET clears the TTL and in-place updates keep it") {

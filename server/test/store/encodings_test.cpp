@@ -266,16 +266,6 @@ TEST_CASE_FIXTURE(keyspace_fixture, "scan cursors survive the conversions of Lua
     CHECK(run("SCAN " + cursor) == "ERR invalid cursor");
 }
 
-TEST_CASE_FIXTURE(keyspace_fixture, "scan cursors of 0.4.0 skip no key, even if Lua has rounded them") {
-  for (int n = 0; n < 50; ++n) {
-    const auto key = fmt::format("k{}", n);
-    execute({"SET", key, "v"});
-    const auto cursor = store::hash_of(key) >> 10;
-    for (const auto& text : {std::to_string(cursor), fmt::format("{:.14g}", static_cast<double>(cursor))})
-      CHECK(run("SCAN " + text + " COUNT 1").find(" [\"" + key + '"') != std::string::npos);
-  }
-}
-
 TEST_SUITE_END();
 
 } // namespace troupe::test::encodings

@@ -90,9 +90,6 @@ TEST_CASE_FIXTURE(event_fixture, "the events of BITFIELD and GETEX tell what has
   CHECK(events_of("BITFIELD k SET u8 0 0") == "nnew 0:k, $setbit 0:k");
   CHECK(events_of("BITFIELD k SET u8 0 0") == "");
   CHECK(events_of("GETEX k PXAT 1") == "gdel 0:k");
-  state.use_version(cluster::getex_deletion_version - 1);
-  run("SET k v");
-  CHECK(events_of("GETEX k PXAT 1").starts_with("gexpire 0:k"));
 }
 
 TEST_CASE_FIXTURE(event_fixture, "implicit trimming and the creation of a consumer are reported") {

@@ -112,9 +112,8 @@ constexpr packed_shape packed_shapes[] = {{"hash", "listpack", 512, "HSET k {} v
                                           {"zset", "listpack", 128, "ZADD k 0 {}"}};
 
 /// The error with which the target of a slot move rejects a chunk. The empty key is in the moving slot.
-std::string staging_error(std::uint32_t version, const std::string& first_piece) {
+std::string staging_error(const std::string& first_piece) {
   store::keyspace_data state;
-  state.version = version;
   try {
     store::stage_chunk(state, {.source = "", .id = {}}, snapshot_items(0, first_piece));
     return "";
@@ -183,12 +182,9 @@ TEST_CASE("format limits: snapshots, slot moves and RDB files take the longest s
   CHECK(in_snapshot(longest_string).ends_with("truncated string"));
   CHECK(in_snapshot(longest_string + 1).ends_with("string too long"));
 
-  // Version 4 must refuse what a node of release 0.4.0 refuses, or the target's nodes would diverge.
-  for (const auto& [version, bytes] : {std::pair{4U, longest_string - 8}, std::pair{5U, longest_string}}) {
-    CHECK(staging_error(version, snapshot_items("string", "", 0, bytes) + 'x') == "");
-    CHECK(staging_error(version, snapshot_items("string", "", 0, bytes + 1) + 'x')
-              .ends_with("string too long"));
-  }
+  CHECK(staging_error(snapshot_items("string", "", 0, longest_string) + 'x') == "");
+  CHECK(
+      staging_error(snapshot_items("string", "", 0, longest_string + 1) + 'x').ends_with("string too long"));
 
   store::meter usage;
   const auto header = [](char excess) { return std::string("\x80\x20\0\0", 4) + excess; };
@@ -316,8 +312,8 @@ TEST_CASE("format limits: the target of a move takes the largest chunk and eleme
   for (const std::size_t excess : {0U, 1U}) {
     auto piece = snapshot_items("string", "", 0, 1 << 20);
     piece.resize((256 << 10) - 4 + excess);
-    CHECK(staging_error(5, piece).empty() == (excess == 0));
-    CHECK(staging_error(5, snapshot_items("list", "", 0, 2, "a", (128U << 20U) - 4 + excess)).empty() ==
+    CHECK(staging_error(piece).empty() == (excess == 0));
+    CHECK(staging_error(snapshot_items("list", "", 0, 2, "a", (128U << 20U) - 4 + excess)).empty() ==
           (excess == 0));
   }
 }

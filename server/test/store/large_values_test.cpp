@@ -113,21 +113,17 @@ TEST_CASE("a sorted set stays valid if the removal of a range is interrupted") {
   }
 }
 
-TEST_CASE("from version 4, a lexicographic range of unequal scores is the same after a snapshot is loaded") {
-  const auto counts_agree = [](std::uint32_t version) {
-    random_source rng(1, 0);
-    store::keyspace original(version), loaded(version);
-    const store::entry_stamp entry{{1}, {1}, wall_time{1'000}};
-    for (int n = 0; n < 1'000; ++n)
-      original.apply(entry, 0, multi({fmt::format("ZADD k {} m{}", rng.below(1'000), n)}), {});
-    const auto reader = loaded.make_snapshot_reader();
-    REQUIRE(!reader->read(serialize(original), true));
-    loaded.load_snapshot(*reader);
-    const auto counts = multi({"ZLEXCOUNT k - [m3", "ZLEXCOUNT k [m2 +", "ZREMRANGEBYLEX k - [m7"});
-    return original.apply(entry, 0, counts, {}).reply == loaded.apply(entry, 0, counts, {}).reply;
-  };
-  CHECK(counts_agree(4));
-  CHECK(!counts_agree(3));
+TEST_CASE("a lexicographic range of unequal scores is the same after a snapshot is loaded") {
+  random_source rng(1, 0);
+  store::keyspace original, loaded;
+  const store::entry_stamp entry{{1}, {1}, wall_time{1'000}};
+  for (int n = 0; n < 1'000; ++n)
+    original.apply(entry, 0, multi({fmt::format("ZADD k {} m{}", rng.below(1'000), n)}), {});
+  const auto reader = loaded.make_snapshot_reader();
+  REQUIRE(!reader->read(serialize(original), true));
+  loaded.load_snapshot(*reader);
+  const auto counts = multi({"ZLEXCOUNT k - [m3", "ZLEXCOUNT k [m2 +", "ZREMRANGEBYLEX k - [m7"});
+  CHECK(original.apply(entry, 0, counts, {}).reply == loaded.apply(entry, 0, counts, {}).reply);
 }
 
 TEST_CASE("LTRIM equals popping at both ends") {

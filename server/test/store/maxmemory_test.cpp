@@ -35,36 +35,29 @@ TEST_CASE("accounting is the same on every platform and in every release of a cl
   const std::string name(100, 'n');
   struct growth {
     std::string line;
-    std::size_t before_records;
-    std::size_t with_records;
+    std::size_t bytes;
   };
   const growth steps[] = {
-      {"SET s v", 88, 40},
-      {"SETRANGE s 999 v", 1024, 1056},
-      {"EXPIRE s 100", 40, 40},
-      {"RPUSH l a " + name, 269, 253},
-      {"HSET h f v", 104, 88},
-      {"HSET h f " + name, 178, 178},
-      {"SADD t 1 2", 104, 88},
-      {"SADD t " + name, 218, 218},
-      {"ZADD z 1 a", 104, 88},
-      {"ZADD z 1 " + name, 300, 300},
-      {"XADD x 1 f v", 251, 235},
-      {"XGROUP CREATE x g 0", 130, 130},
-      {"XREADGROUP GROUP g c STREAMS x >", 160, 160},
-      {"SCRIPT LOAD \"return 1\"", 200, 200},
-      {"FUNCTION LOAD \"#!lua name=a\nredis.register_function(('f'):rep(500), function() end)\"", 1480,
-       1480}};
-  for (const bool has_records : {false, true}) {
-    keyspace_fixture node;
-    node.state.use_version(cluster::item_record_version - (has_records ? 0 : 1));
-    for (const auto& step : steps) {
-      const auto before = node.state.used_bytes();
-      node.run(step.line);
-      CHECK_MESSAGE(node.state.used_bytes() - before ==
-                        (has_records ? step.with_records : step.before_records),
-                    step.line);
-    }
+      {"SET s v", 40},
+      {"SETRANGE s 999 v", 1056},
+      {"EXPIRE s 100", 40},
+      {"RPUSH l a " + name, 253},
+      {"HSET h f v", 88},
+      {"HSET h f " + name, 178},
+      {"SADD t 1 2", 88},
+      {"SADD t " + name, 218},
+      {"ZADD z 1 a", 88},
+      {"ZADD z 1 " + name, 300},
+      {"XADD x 1 f v", 235},
+      {"XGROUP CREATE x g 0", 130},
+      {"XREADGROUP GROUP g c STREAMS x >", 160},
+      {"SCRIPT LOAD \"return 1\"", 200},
+      {"FUNCTION LOAD \"#!lua name=a\nredis.register_function(('f'):rep(500), function() end)\"", 1480}};
+  keyspace_fixture node;
+  for (const auto& step : steps) {
+    const auto before = node.state.used_bytes();
+    node.run(step.line);
+    CHECK_MESSAGE(node.state.used_bytes() - before == step.bytes, step.line);
   }
 }
 

@@ -301,7 +301,7 @@ TEST_CASE("RDB: a file holds the state at its start, although writes continue") 
   CHECK(file_error(file) != "none");
 }
 
-TEST_CASE("RDB: RESTORE accepts a new type under an old footer, once the cluster version allows it") {
+TEST_CASE("RDB: RESTORE accepts a new type under an old footer") {
   for (const auto* const dialect : {"redis", "valkey"}) {
     dump_fixture keys;
     keys.submit(cluster::by_node(cluster::change_settings{{{"rdb-dialect", dialect}}}));
@@ -310,8 +310,6 @@ TEST_CASE("RDB: RESTORE accepts a new type under an old footer, once the cluster
     const auto payload = sealed(dump.substr(0, dump.size() - 10), 6);
     CHECK(keys.run_with("RESTORE copy 0 %", payload) == "OK");
     CHECK(keys.bulk("DUMP copy") == dump);
-    keys.state.use_version(cluster::restore_any_footer_version - 1);
-    CHECK(keys.run_with("RESTORE old 0 %", payload).starts_with("ERR Bad data format"));
   }
 }
 

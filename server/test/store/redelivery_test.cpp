@@ -73,7 +73,7 @@ TEST_CASE_FIXTURE(held_fixture,
   CHECK(held_count() == 0);
 }
 
-TEST_CASE_FIXTURE(held_fixture, "held pops: other keys, other commands and older versions hold nothing") {
+TEST_CASE_FIXTURE(held_fixture, "held pops: other keys and other commands hold nothing") {
   run("RPUSH tokens a");
   run("SADD q:set a");
   for (const auto* const line :
@@ -81,8 +81,6 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: other keys, other commands and older
         R"x(EVAL "return redis.call('lpop', 'jobs')" 0)x"})
     CHECK(pop(line) == 0);
   CHECK(run(multi({"LPOP jobs"})) == R"(["c"])");
-  state.use_version(cluster::redelivery_version - 1);
-  CHECK(pop("LPOP jobs") == 0);
   CHECK(held_count() == 0);
 }
 
@@ -156,43 +154,40 @@ TEST_CASE_FIXTURE(held_fixture, "held pops: what happens to their key meanwhile"
   CHECK(held_count() == 0);
 }
 
-TEST_CASE("held pops: they expire with their key, once the cluster version allows it") {
+TEST_CASE("held pops: they expire with their key") {
   struct example {
     std::vector<std::string_view> commands; ///< `pop` is the held pop, and `wait` lets five seconds pass
-    std::string_view length_and_ttl, in_version_4;
+    std::string_view length_and_ttl;
   };
   const example examples[] = {
-      {{"EXPIRE jobs 4", "pop", "wait"}, "0 -2", "1 -1"},
-      {{"pop", "EXPIRE jobs 4", "wait"}, "0 -2", "1 -1"},
-      {{"EXPIRE jobs 4", "pop", "EXPIRE jobs 4", "wait"}, "0 -2", "1 -1"},
-      {{"pop", "EXPIRE jobs -1"}, "0 -2", "1 -1"},
-      {{"pop", R"x(EVAL "redis.call('expire', 'jobs', 4)" 0)x", "wait"}, "0 -2", "1 -1"},
-      {{"EXPIRE jobs 4", "pop", "LPOP jobs 3"}, "1 4", "1 -1"},
-      {{"EXPIRE jobs 4", "pop", "EXPIRE jobs 9", "DEL jobs", "wait"}, "1 4", "1 -1"},
-      {{"EXPIRE jobs 4", "pop", "PERSIST jobs", "wait"}, "4 -1", "4 -1"},
-      {{"EXPIRE jobs 4", "pop", "wait", "RPUSH jobs e", "EXPIRE jobs 9"}, "1 9", "2 9"},
-      {{"pop", "EXPIRE jobs 4 XX", "EXPIRE q:z 4", "wait"}, "4 -1", "4 -1"},
-      {{"pop", "SET jobs text", "EXPIRE jobs 4", "wait"}, "1 -1", "1 -1"},
+      {{"EXPIRE jobs 4", "pop", "wait"}, "0 -2"},
+      {{"pop", "EXPIRE jobs 4", "wait"}, "0 -2"},
+      {{"EXPIRE jobs 4", "pop", "EXPIRE jobs 4", "wait"}, "0 -2"},
+      {{"pop", "EXPIRE jobs -1"}, "0 -2"},
+      {{"pop", R"x(EVAL "redis.call('expire', 'jobs', 4)" 0)x", "wait"}, "0 -2"},
+      {{"EXPIRE jobs 4", "pop", "LPOP jobs 3"}, "1 4"},
+      {{"EXPIRE jobs 4", "pop", "EXPIRE jobs 9", "DEL jobs", "wait"}, "1 4"},
+      {{"EXPIRE jobs 4", "pop", "PERSIST jobs", "wait"}, "4 -1"},
+      {{"EXPIRE jobs 4", "pop", "wait", "RPUSH jobs e", "EXPIRE jobs 9"}, "1 9"},
+      {{"pop", "EXPIRE jobs 4 XX", "EXPIRE q:z 4", "wait"}, "4 -1"},
+      {{"pop", "SET jobs text", "EXPIRE jobs 4", "wait"}, "1 -1"},
   };
-  for (const auto& next : examples)
-    for (const bool is_old : {false, true}) {
-      CAPTURE(&next - examples);
-      held_fixture node;
-      node.state.use_version(cluster::held_expiry_version - (is_old ? 1 : 0));
-      cluster::pop_id id = 0;
-      for (const auto line : next.commands) {
-        if (line == "pop")
-          id = node.pop("LPOP jobs");
-        else if (line == "wait")
-          node.now.ms += 5'000;
-        else
-          node.run(line);
-        load(node.state, node.snapshot(), 1'000);
-      }
-      node.give_back({id});
-      CHECK(node.run("LLEN jobs") + " " + node.run("TTL jobs") ==
-            (is_old ? next.in_version_4 : next.length_and_ttl));
+  for (const auto& next : examples) {
+    CAPTURE(&next - examples);
+    held_fixture node;
+    cluster::pop_id id = 0;
+    for (const auto line : next.commands) {
+      if (line == "pop")
+        id = node.pop("LPOP jobs");
+      else if (line == "wait")
+        node.now.ms += 5'000;
+      else
+        node.run(line);
+      load(node.state, node.snapshot(), 1'000);
     }
+    node.give_back({id});
+    CHECK(node.run("LLEN jobs") + " " + node.run("TTL jobs") == next.length_and_ttl);
+  }
 }
 
 TEST_CASE("held pops: a change of the TTL visits a pop only once, and acts as if it visited all") {
@@ -214,9 +209,7 @@ TEST_CASE("held pops: a change of the TTL visits a pop only once, and acts as if
       pops.add(id, model[id] = next);
       ++allowed_visits;
     } else {
-      const bool is_upgraded = now.ms > 1'000;
-      pops.set_expiry(
-          source_of(next), next.expires_at, now, [&] { visits += is_upgraded ? 1 : 0; }, is_upgraded);
+      pops.set_expiry(source_of(next), next.expires_at, now, [&] { ++visits; });
       const auto is_affected = [&](const auto& entry) {
         return source_of(entry.second) == source_of(next) && entry.second.expires_at > now;
       };

@@ -1,5 +1,6 @@
 // Sessions, cluster versions and snapshots of a server's whole state.
 
+#include "server/store/dispatch/commands.hpp"
 #include "server/store/replicated_store.hpp"
 #include "test/support/snapshot_chunks.hpp"
 
@@ -115,12 +116,9 @@ TEST_CASE("preferred leader: a transfer that the leader has proposed too late ha
     REQUIRE(log.write({}, by_node(change_settings{{{"preferred-leaders", names}}})) == "+OK\r\n");
   };
   const client_origin by_operator{.command = "TROUPE TRANSFER-LEADER"};
-  log.write({"s", 0}, open_session{{1}, "alpha", "", preferred_leaders_version});
-  log.write({"t", 0}, open_session{{2}, "beta", "", preferred_leaders_version - 1});
+  log.write({"s", 0}, open_session{{1}, "alpha", "", latest_cluster_version});
+  log.write({"t", 0}, open_session{{2}, "beta", "", latest_cluster_version});
   prefer("alpha");
-  CHECK(transfers("beta", by_operator));
-  CHECK(log.state.keyspace().state().settings->values().size() == 1); // as on an older node
-  log.write({"u", 0}, open_session{{2}, "beta", "t", preferred_leaders_version});
   CHECK(transfers("alpha"));
   CHECK_FALSE(transfers("alpha")); // a duplicate
   prefer("beta");
@@ -208,12 +206,24 @@ TEST_CASE("sessions: sequence numbers, members and the clock offset survive a sn
 }
 
 TEST_CASE("commands of a newer version are unknown until all members support it") {
-  applied_log log;
-  const run_command publish{{"PUBLISH", "channel", "message"}};
-  log.write({"s", 0}, open_session{{1}, "alpha", "", 3});
-  CHECK(log.write({"s", 1}, publish).starts_with("-ERR unknown command"));
-  log.write({"t", 0}, open_session{{2}, "beta", "", 3});
-  CHECK(log.write({"s", 2}, publish) == ":0\r\n");
+  constexpr auto next = latest_cluster_version + 1;
+  store::replicated_store upgraded({{1}, {2}}, next);
+  const auto version_after = [&](const std::string& session, const open_session& opened) {
+    const log_payload write{{session, 0}, 0, opened};
+    upgraded.apply({{1}, {1}, encode_payload(write)}, &write, {});
+    return upgraded.keyspace().state().version;
+  };
+  version_after("s", {{1}, "alpha", "", next});
+  CHECK(version_after("t", {{2}, "beta", "", latest_cluster_version}) == latest_cluster_version);
+  CHECK(version_after("u", {{2}, "beta", "t", next}) == next);
+
+  const auto reply_at = [](std::uint32_t version) {
+    const run_command publish{{"PUBLISH", "channel", "message"}};
+    return store::keyspace(version).apply({{1}, {1}, wall_time{1}}, 0, publish, {}).reply;
+  };
+  const auto introduced = store::find_command("PUBLISH")->version;
+  CHECK(reply_at(introduced - 1).starts_with("-ERR unknown command"));
+  CHECK(reply_at(introduced) == ":0\r\n");
 }
 
 TEST_CASE("keys expire with skipped, invalid and administrative entries") {

@@ -134,30 +134,23 @@ TEST_CASE_FIXTURE(two_shards, "slots: a large hash with expired fields is export
   CHECK(target.run("HLEN {b}hash") == "20000");
 }
 
-TEST_CASE("slots: a half-built value survives a restart and an upgrade") {
-  for (const auto& type : all_types)
-    for (const std::uint64_t upgrade_at : {0U, 3U, 1'000U}) {
-      CAPTURE(type);
-      CAPTURE(upgrade_at);
-      two_shards shards;
-      add_value(shards.source, type, 200);
-      const auto expected = contents(shards.source, slot_b);
-      shards.target.state.use_version(3);
-      slot_move move(shards.source, shards.target, slot_b, 150);
-      while (!move.is_round_complete()) {
-        const auto chunk = move.next_chunk();
-        if (chunk.number == upgrade_at)
-          shards.target.state.use_version(4);
-        shards.target.must(chunk);
-        const auto bytes = shards.target.state.used_bytes();
-        shards.target.restart();
-        REQUIRE(shards.target.state.used_bytes() == bytes);
-        REQUIRE((store::kept_piece_bytes(shards.target.state.state()) > 0) ==
-                (upgrade_at > 0 && !move.is_round_complete()));
-      }
-      move.finish();
-      CHECK((contents(shards.target, slot_b) == expected));
+TEST_CASE("slots: a half-built value survives a restart") {
+  for (const auto& type : all_types) {
+    CAPTURE(type);
+    two_shards shards;
+    add_value(shards.source, type, 200);
+    const auto expected = contents(shards.source, slot_b);
+    slot_move move(shards.source, shards.target, slot_b, 150);
+    while (!move.is_round_complete()) {
+      const auto chunk = move.next_chunk();
+      shards.target.must(chunk);
+      const auto bytes = shards.target.state.used_bytes();
+      shards.target.restart();
+      REQUIRE(shards.target.state.used_bytes() == bytes);
     }
+    move.finish();
+    CHECK((contents(shards.target, slot_b) == expected));
+  }
 }
 
 TEST_CASE_FIXTURE(two_shards, "slots: the fields of a half-built hash may expire") {
@@ -184,8 +177,6 @@ TEST_CASE_FIXTURE(two_shards, "slots: the fields of a half-built hash may expire
 }
 
 TEST_CASE_FIXTURE(two_shards, "slots: a half-built hash may be empty while its next field spans chunks") {
-  SUBCASE("the latest version") {}
-  SUBCASE("that of 0.5.0") { target.state.use_version(5); }
   add_members(source, {"HSETEX", "{b}h", "PX", "10", "FIELDS", "9"}, 9, [](const std::string& number) {
     return std::vector<std::string>{number, std::string(100, 'v')};
   });

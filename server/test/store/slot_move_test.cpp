@@ -227,29 +227,12 @@ TEST_CASE_FIXTURE(two_shards, "slots: a target without room gives up the copy, a
   CHECK(target.change(move.next_chunk()).reply.starts_with('-'));
 }
 
-TEST_CASE("slots: a nearly full target of another version counts the slot by its own formula") {
-  constexpr auto old_version = cluster::item_record_version - 1;
-  for (const bool is_target_old : {false, true}) {
-    CAPTURE(is_target_old);
-    two_shards shards;
-    auto& [source, target] = shards;
-    (is_target_old ? target : source).state.use_version(old_version);
-    for (int n = 0; n < 100; ++n) {
-      source.run(fmt::format("SET {{b}}{} v EX 100", n));
-      target.run(fmt::format("SET {{a}}{} v EX 100", n));
-    }
-    const auto expected = contents(source, slot_b);
-    const auto target_bytes = target.state.used_bytes();
-    // The room is between the two sizes of the slot.
-    target.run(set_limit("maxmemory", target_bytes + (source.state.used_bytes() + target_bytes) / 2));
-    slot_move move(source, target, slot_b);
-    if (is_target_old)
-      CHECK(target.change(move.next_chunk()).reply.starts_with("-OOM"));
-    else
-      move.finish();
-    CHECK(contents(is_target_old ? source : target, slot_b) == expected);
-    CHECK(target.state.used_bytes() == (is_target_old ? 1 : 2) * target_bytes);
-  }
+TEST_CASE_FIXTURE(two_shards, "slots: a slot counts as much in the target as in the source") {
+  for (int n = 0; n < 100; ++n)
+    source.run(fmt::format("SET {{b}}{} v EX 100", n));
+  const auto bytes = source.state.used_bytes();
+  slot_move(source, target, slot_b).finish();
+  CHECK(target.state.used_bytes() == bytes);
 }
 
 TEST_CASE_FIXTURE(two_shards, "slots: an invalid chunk ends the copy, and no bytes crash the target") {

@@ -1,7 +1,6 @@
 // A full disk stalls the log and fails local snapshots, but is never fatal and loses nothing.
 
 #include "actors/disk/background_storage.hpp"
-#include "actors/disk/salvage.hpp"
 #include "test/actors/disk/disk_support.hpp"
 #include "testkit/cluster/checkers/recovery_checker.hpp"
 
@@ -414,7 +413,6 @@ TEST_CASE_FIXTURE(space_fixture, "disk log: batch records inside a torn value ar
   const auto tear = offset + forged.size() - disk::batch_record_bytes;
   files.sync(name);
   files.overwrite(name, tear, std::string(segment_bytes - tear, '\0'));
-  CHECK(disk::salvage(files).entries.size() == 1);
   CHECK(after_power_loss().entries.size() == 1);
 }
 

@@ -66,24 +66,21 @@ TEST_CASE_FIXTURE(leader_and_follower, "reads and failed writes are not effects"
   CHECK(effect_count() == 1);
 }
 
-TEST_CASE("a script that is in use stays cached, once the cluster version allows it") {
+TEST_CASE("a script that is in use stays cached") {
   const auto sha1 = store::sha1_hex("return 0");
-  for (const auto version : {cluster::script_touch_version - 1, cluster::script_touch_version})
-    for (const auto& use : {command{"EVALSHA", sha1, "0"}, command{"EVAL", "return 0", "0"}}) {
-      leader_and_follower nodes;
-      nodes.leader.state.use_version(version);
-      nodes.follower.state.use_version(version);
-      for (int n = 0; n <= 500; ++n) {
-        nodes.leader.execute({"EVAL", fmt::format("return {}", n), "0"});
-        nodes.follower.submit(nodes.leader.last_logged);
-        if (n == 49 || n == 50) {
-          CHECK(nodes.write(cluster::run_command{use}) == "0");
-          CHECK(nodes.effect_count() == (n == 50 && version == cluster::script_touch_version ? 1 : 0));
-        }
+  for (const auto& use : {command{"EVALSHA", sha1, "0"}, command{"EVAL", "return 0", "0"}}) {
+    leader_and_follower nodes;
+    for (int n = 0; n <= 500; ++n) {
+      nodes.leader.execute({"EVAL", fmt::format("return {}", n), "0"});
+      nodes.follower.submit(nodes.leader.last_logged);
+      if (n == 49 || n == 50) {
+        CHECK(nodes.write(cluster::run_command{use}) == "0");
+        CHECK(nodes.effect_count() == (n == 50 ? 1 : 0));
       }
-      CHECK(nodes.follower.run(fmt::format("SCRIPT EXISTS {} {}", sha1, store::sha1_hex("return 1"))) ==
-            (version == cluster::script_touch_version ? "[1 0]" : "[0 1]"));
     }
+    CHECK(nodes.follower.run(fmt::format("SCRIPT EXISTS {} {}", sha1, store::sha1_hex("return 1"))) ==
+          "[1 0]");
+  }
 }
 
 TEST_CASE_FIXTURE(leader_and_follower, "scripts and libraries are loaded without Lua on a follower") {

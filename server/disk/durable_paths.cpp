@@ -1,0 +1,116 @@
+#include "server/disk/durable_paths.hpp"
+
+#include "actors/disk/recover.hpp"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+namespace troupe::disk {
+
+namespace {
+
+[[noreturn]] void throw_errno(const std::filesystem::path& path) {
+  throw disk_error(fmt::format("{}: {}", path.string(), std::strerror(errno)));
+}
+
+bool is_absent(const std::filesystem::path& path) {
+  return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT;
+}
+
+void sync_parent_of(const std::string& directory) {
+  posix_file_system(directory, posix_file_system::access::unlocked).sync_parent();
+}
+
+/// Moves the identity file last: a directory without it is never opened as a store.
+void move_out_of(const std::string& subdirectory, posix_file_system& target) {
+  const auto prefix = subdirectory + '/';
+  for (const auto& name :
+       posix_file_system(target.path_of(subdirectory), posix_file_system::access::unlocked).list())
+    if (name != identity_name)
+      target.rename(prefix + name, name);
+  target.sync_directory();
+  target.rename(prefix + identity_name, identity_name);
+  std::filesystem::remove_all(target.path_of(subdirectory));
+  target.sync_directory();
+}
+
+/// Throws if another process is still filling the directory.
+void remove_abandoned(const std::string& directory) {
+  if (is_absent(directory))
+    return;
+  const posix_file_system locked(directory, posix_file_system::access::exclusive);
+  std::filesystem::remove_all(directory);
+}
+
+} // namespace
+
+void output_directory::sync_directory() {
+  try {
+    posix_file_system::sync_directory();
+  } catch (const directory_sync_unsupported&) { // NOLINT(bugprone-empty-catch): no more can be done there
+  }
+}
+
+bool is_absent_or_empty(const std::string& directory) {
+  return is_absent(directory) ||
+         posix_file_system(directory, posix_file_system::access::unlocked).list().empty();
+}
+
+void create_private_directories(const std::filesystem::path& directory) {
+  if (directory.empty() || !is_absent(directory))
+    return;
+  create_private_directories(directory.parent_path());
+  if (::mkdir(directory.c_str(), S_IRWXU) != 0 && errno != EEXIST)
+    throw_errno(directory);
+  sync_parent_of(directory);
+}
+
+void write_private_file(const std::filesystem::path& path, std::string_view bytes) {
+  output_directory files(path.has_parent_path() ? path.parent_path() : ".",
+                         posix_file_system::access::unlocked);
+  const auto name = path.filename().string();
+  const auto temporary = name + std::string(temporary_suffix);
+  // A leftover would keep its permissions.
+  if (::unlink(files.path_of(temporary).c_str()) != 0 && errno != ENOENT)
+    throw_errno(files.path_of(temporary));
+  files.create(temporary, 0);
+  files.write(temporary, 0, bytes);
+  files.sync(temporary);
+  files.rename(temporary, name);
+  files.sync_directory();
+}
+
+void publish_data_directory(const std::string& directory,
+                            const std::function<void(const std::string&)>& populate) {
+  const std::string temporary_name = "unfinished-copy";
+  const auto populate_or_remove = [&](const std::string& temporary) {
+    try {
+      populate(temporary);
+    } catch (...) {
+      std::error_code ignored;
+      std::filesystem::remove_all(temporary, ignored);
+      throw;
+    }
+  };
+  if (!is_absent(directory)) { // rename() cannot replace a mount point
+    output_directory target(directory, posix_file_system::access::exclusive);
+    if (!target.list().empty()) // the caller has looked without the lock, perhaps long ago
+      throw disk_error(directory + ": is not empty");
+    populate_or_remove(target.path_of(temporary_name));
+    return move_out_of(temporary_name, target);
+  }
+  const auto temporary = directory + '.' + temporary_name;
+  remove_abandoned(temporary);
+  create_private_directories(std::filesystem::path(directory).parent_path());
+  populate_or_remove(temporary);
+  if (std::rename(temporary.c_str(), directory.c_str()) != 0)
+    throw_errno(directory);
+  sync_parent_of(directory);
+}
+
+} // namespace troupe::disk
