@@ -25,6 +25,8 @@ class commit_timer {
     if (arrived_at < term_began_at_)
       return;
     if (std::exchange(bytes_since_sample_, 0) > cluster::max_batch_bytes)
+      loaded_until_ = now + quiet_time;
+    if (arrived_at < loaded_until_)
       time_.add_upper_bound(now - arrived_at);
     else
       time_.add(now - arrived_at, now);
@@ -33,8 +35,12 @@ class commit_timer {
   duration value() const { return time_.value(); }
 
  private:
+  /// A job pauses while a slower member still receives its entries, and those fill the leader's link.
+  static constexpr duration quiet_time = std::chrono::seconds(3);
+
   recent_minimum time_;
   std::size_t bytes_since_sample_ = 0;
+  instant loaded_until_;
   term_number term_{};
   instant term_began_at_; ///< when this node applied its first entry of `term_`
 };

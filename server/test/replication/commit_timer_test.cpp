@@ -33,6 +33,15 @@ TEST_CASE_FIXTURE(timed_writes, "commit timer: the time rises for a slower disk,
   CHECK(timer.value() == 50ms);
 }
 
+TEST_CASE_FIXTURE(timed_writes, "commit timer: the time does not rise in the pauses of a job") {
+  write(1, 2ms);
+  for (int burst = 0; burst < 10; ++burst) {
+    write(1, 400ms, 1'000'000);
+    write(2, 400ms);
+  }
+  CHECK(timer.value() == 2ms);
+}
+
 TEST_CASE_FIXTURE(timed_writes, "commit timer: a job gives a first estimate, and can lower it") {
   timer.on_entry(term, 1'000'000, now);
   for (const duration time : {50ms, 20ms}) {
