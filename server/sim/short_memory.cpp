@@ -48,8 +48,10 @@ class short_memory_run {
   /// The node misses the writes that outgrow it, or else it would make the cluster refuse them.
   void halt(client_id subscriber, client_id worker) {
     constexpr std::size_t value_bytes = 8'000;
-    // It loads a snapshot in several chunks, and can halt between them.
-    const auto keys = 8 + 8 * cluster_.settings().snapshot_chunk_bytes / value_bytes;
+    // It loads a snapshot in several chunks, and can halt between them. They are no larger than those
+    // that it has received, and ten thousand of them at one instant would count as a livelock.
+    const auto& settings = cluster_.settings();
+    const auto keys = 8 + 8 * std::min(settings.snapshot_chunk_bytes, settings.max_chunk_bytes) / value_bytes;
     const bool restarts = rng_.bernoulli(0.5);
     restarts ? cluster_.crash(victim_) : cluster_.isolate({victim_});
     for (std::size_t key = 0; key < keys; ++key)

@@ -65,6 +65,11 @@ void disk_monitor::on_peer_space(replica_id peer, const cluster::status_report& 
   std::erase_if(measurements_, [this](const auto& known) {
     return known.first != context_.self() && context_.state.cluster().was_removed(known.first);
   });
+  // A node that starts sends its first report before it has measured its disk.
+  if (report.disk_available == UINT64_MAX && report.is_catching_up.value) {
+    measurements_.erase(peer);
+    return;
+  }
   const auto capacity = report.disk_capacity.value;
   record(peer, {.available = report.disk_available,
                 .capacity = capacity,

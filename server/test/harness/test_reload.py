@@ -154,7 +154,7 @@ def test_a_node_reloads_without_a_leader(cluster):
     data = Fragmenter(leader)
     disk.set(max_file_bytes=20 * MIB)
     data.replace_values()
-    assert alone.call("DBSIZE") == data.keys
+    assert cluster.wait("the node to catch up", lambda: alone.call("DBSIZE")) == data.keys
     alone.stop()
     disk.set()
     leader.pause()

@@ -183,6 +183,36 @@ TEST_CASE("a read index that was requested before a restart releases no later re
   CHECK(after.respond(after.request_id) == "nil;");
 }
 
+TEST_CASE("a peer that has not measured its disk yet does not count as having room") {
+  const actors::host host{.log = [](actors::log_level, const std::string&) {},
+                          .fatal = nullptr,
+                          .wall_clock = [] { return wall_time{}; }};
+  router::core node({.self = {{1}, "alpha", ""},
+                     .session = "session",
+                     .initial_members = {{1}, {2}, {3}},
+                     .script = std::make_shared<actors::running_script>()},
+                    host, {.clock = [] { return instant{}; }});
+  const auto report = [&](replica_id peer, std::optional<std::uint64_t> available) {
+    cluster::status_report status;
+    status.is_catching_up.value = true;
+    status.disk_available = available.value_or(status.disk_available);
+    status.disk_capacity.value = available.value_or(0);
+    node.step({}, cluster::notice_received{peer, "", status});
+  };
+  const auto is_refused = [&](std::uint64_t client) {
+    resp::request_batch batch;
+    batch.requests.emplace_back(
+        cluster::store_request{{client, 1}, 0, cluster::run_command{to_command("SET k v")}});
+    return replies_in(node.step({}, std::move(batch))).starts_with("NOSPACE");
+  };
+  node.step({}, actors::disk_space{.available = 1'000'000, .segment_bytes = 1'000, .capacity = 1'000'000});
+  report({2}, 2'000);
+  report({3}, std::nullopt);
+  CHECK(is_refused(1));
+  report({3}, 1'000'000);
+  CHECK_FALSE(is_refused(2));
+}
+
 TEST_SUITE_END();
 
 } // namespace troupe::test::router_core_test
