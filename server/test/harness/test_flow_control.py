@@ -289,29 +289,26 @@ def test_a_pipe_of_five_gigabytes_takes_constant_memory_and_a_bounded_log(cluste
     assert all(node.number("rdb_saves") >= 10 for node in group)
 
 
-@pytest.mark.parametrize("size", [100, 10_000])
-def test_full_nodes_peak_no_higher_than_those_of_the_previous_release(cluster, old_release, size):
-    def peak_of(name, programs):
-        leader, *_ = group = cluster.add_group(name)
-        for node in group:
-            node.programs = programs
-            limit(cluster, node, "ulimit", 500 * MIB)
-        cluster.make_leader(cluster.start(group)[0])
-        cluster.wait("the default of maxmemory", lambda: leader.number("maxmemory"))
-        writes = []
-        while leader.number("used_memory") < 0.9 * leader.number("maxmemory"):
-            batch = [command("SET", len(writes) + n, cluster.random.randbytes(size)) for n in range(2 * MB // size)]
-            pipe(cluster, leader, batch).join()
-            writes += batch
-        cluster.random.shuffle(writes)
-        for node in group:
-            node.call("BGSAVE", "SCHEDULE")
-        pipe(cluster, leader, writes * 2).join()
-        for node in group:
-            cluster.wait("the last write", lambda: node.call("DBSIZE"))
-        peak = max(node.take_peak() for node in group)
-        for node in group:
-            node.kill()
-        cluster.say(f"{name}: {peak // MB} MB")
-        return peak
-    assert peak_of("new", cluster.programs) <= peak_of("old", old_release)
+@pytest.mark.large
+@pytest.mark.parametrize("size, unpaced_peak", [(100, 208 * MB), (10_000, 256 * MB)])
+def test_full_nodes_peak_no_higher_than_without_flow_control(cluster, size, unpaced_peak):
+    """The bounds are the lower peaks of two runs of commit bb816d6d, which has no flow control."""
+    leader, *_ = group = cluster.add_group("a")
+    for node in group:
+        limit(cluster, node, "ulimit", 500 * MIB)
+    cluster.make_leader(cluster.start(group)[0])
+    cluster.wait("the default of maxmemory", lambda: leader.number("maxmemory"))
+    writes = []
+    while leader.number("used_memory") < 0.9 * leader.number("maxmemory"):
+        batch = [command("SET", len(writes) + n, cluster.random.randbytes(size)) for n in range(2 * MB // size)]
+        pipe(cluster, leader, batch).join()
+        writes += batch
+    cluster.random.shuffle(writes)
+    for node in group:
+        node.call("BGSAVE", "SCHEDULE")
+    pipe(cluster, leader, writes * 2).join()
+    for node in group:
+        cluster.wait("the last write", lambda: node.call("DBSIZE"))
+    peak = max(node.take_peak() for node in group)
+    cluster.say(f"the peak: {peak // MB} MB")
+    assert peak <= unpaced_peak
