@@ -4,6 +4,7 @@
 
 #include "server/cluster/cluster_state.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <unordered_map>
@@ -26,11 +27,14 @@ class admission_filter {
   admission_result admit(const cluster::write_id& id, const cluster::cluster_state& state,
                          std::size_t writes = 1) {
     auto next = next_.find(id.session);
-    if (next == next_.end()) {
+    // After `roll_back`, copies of the later writes may still wait in the leader's queue, and be applied.
+    // Their node never sends them again, so only the state can close that gap.
+    if (next == next_.end() || id.sequence > next->second) {
       const auto* const owner = state.find_by_session(id.session);
       if (owner == nullptr)
         return admission_result::gap;
-      next = next_.emplace(id.session, owner->last_sequence + 1).first;
+      next = next_.try_emplace(id.session).first;
+      next->second = std::max(next->second, owner->last_sequence + 1);
     }
     if (id.sequence != next->second)
       return id.sequence < next->second ? admission_result::duplicate : admission_result::gap;

@@ -179,4 +179,20 @@ TEST_CASE("reads: a client's reads can be removed from every stage of the queue"
   CHECK(reads.is_empty());
 }
 
+TEST_CASE("admission: a session goes on if writes are applied after their admission was rolled back") {
+  using replication::admission_result;
+  cluster::cluster_state state(std::vector{replica_id{1}});
+  state.apply({{"s", 0}, 0, cluster::open_session{{1}, "alpha", "", cluster::latest_cluster_version}});
+  replication::admission_filter filter;
+  REQUIRE(filter.admit({"s", 1}, state) == admission_result::admitted);
+  REQUIRE(filter.admit({"s", 2}, state) == admission_result::admitted);
+  filter.roll_back({"s", 2});
+  REQUIRE(state.accept({"s", 1}));
+  CHECK(filter.admit({"s", 3}, state) == admission_result::gap);
+  REQUIRE(state.accept({"s", 2})); // from another copy
+  CHECK(filter.admit({"s", 4}, state) == admission_result::gap);
+  CHECK(filter.admit({"s", 3}, state) == admission_result::admitted);
+  CHECK(filter.admit({"s", 3}, state) == admission_result::duplicate);
+}
+
 } // namespace troupe::test::sessions_test
