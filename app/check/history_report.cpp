@@ -14,6 +14,8 @@ namespace {
 
 using history::verdict;
 
+constexpr std::string_view nothing_succeeded = "no operation succeeded, so there is nothing to check";
+
 std::string indented(std::string_view text) {
   std::string out;
   while (!text.empty()) {
@@ -94,6 +96,10 @@ void put(json_writer& out, const checked_file& file) {
     out.member("error", file.error);
     if (file.error_line > 0)
       out.member("line", file.error_line);
+  } else if (!file.has_success) {
+    out.member("format", file.txn_result ? list_append : to_string(file.format));
+    out.member("verdict", to_string(verdict::unknown));
+    out.member("unknown_reason", nothing_succeeded);
   } else if (file.txn_result) {
     put(out, *file.txn_result, file.operations);
   } else {
@@ -104,6 +110,8 @@ void put(json_writer& out, const checked_file& file) {
 } // namespace
 
 std::string format_text(const checked_file& file) {
+  if (!file.has_success)
+    return fmt::format("{}: {}\n  {}\n", file.path, to_string(verdict::unknown), nothing_succeeded);
   if (file.txn_result)
     return format_txn_result(file);
   const auto& result = file.result;

@@ -57,6 +57,17 @@ TEST_CASE("a register can have an initial value, and an early read of one gets a
   CHECK(check(dir, {"history", "--initial-value", "2", "-"}, read + write).status == 1);
 }
 
+TEST_CASE("a history in which nothing succeeded does not pass") {
+  const temp_directory dir;
+  for (const std::string call : {":f :write :value 1}\n", ":f :txn :value [[:append :x 1]]}\n"})
+    for (const std::string end : {":ok ", ":fail ", ":info "}) {
+      const auto result = check(dir, {"history", "-"},
+                                "{:process 0 :type :invoke " + call + "{:process 0 :type " + end + call);
+      CHECK(result.status == (end == ":ok " ? 0 : 2));
+      CHECK(contains(result.out, "no operation succeeded") == (end != ":ok "));
+    }
+}
+
 TEST_CASE("exit status is 0 for linearizable, 1 for not linearizable and 2 for unknown") {
   const temp_directory dir;
   dir.write("good", good_history);

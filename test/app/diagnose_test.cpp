@@ -59,9 +59,10 @@ std::string words_of(const sim_result& result) {
 }
 
 /// The findings that a variant's failure in this scenario is blamed on. A likely one ends with `?`.
-names causes_of(const std::string& variant, const std::string& scenario) {
+names causes_of(const std::string& variant, const std::string& scenario,
+                const std::string& program = "variant.py") {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", scenario});
+  const auto result = diagnose(dir, link_replica(dir, program, variant), {"--only", scenario});
   names causes;
   for (const auto& finding : result.report["findings"].GetArray())
     if (!finding["fails"].Empty()) {
@@ -437,8 +438,8 @@ TEST_CASE("the help has an example, plain placeholders, and only this program's 
 TEST_CASE("the example for Gradescope turns a diagnosis into feedback, without scores") {
   const temp_directory dir;
   const auto grade = [&] {
-    run_printed(dir, "AUTOGRADER=$PWD " TROUPE_TEST_DIR
-                     "/../docs/examples/gradescope/run_autograder --seed 1 --only long-old-log");
+    run_printed(dir, "AUTOGRADER=$PWD '" TROUPE_TEST_DIR
+                     "/../docs/examples/gradescope/run_autograder' --seed 1 --only long-old-log");
     return file_contents(dir / "results/results.json");
   };
   std::filesystem::create_directory(dir / "submission");
@@ -512,12 +513,12 @@ TEST_CASE("only a diagnosis cuts a retry loop short, and only once the run has f
 TEST_CASE("a run that the time limit ends reports what it has shown") {
   const temp_directory dir;
   const auto replica = link_replica(dir, "variant.py", "crashes-and-crawls");
-  REQUIRE(::mkfifo((dir / "crawls").c_str(), 0600) == 0); // a replica's writes go to an overlay
+  REQUIRE(::mkfifo((dir / "crawls").c_str(), 0600) == 0);             // a replica's writes go to an overlay
+  std::filesystem::create_symlink(HELD_CLOCK, dir / "held_clock.so"); // its own path may have a space
   sim_result result{
-      run_process(dir, {"/usr/bin/env", "ASAN_OPTIONS=verify_asan_link_order=0",
-                        std::string("LD_PRELOAD=") + HELD_CLOCK, "RELEASES_CLOCK=" + dir / "crawls",
-                        TROUPE_SIM, "diagnose", "--replica", replica, "--seed", "1", "--time-limit", "2",
-                        "--jobs", "1", "--json", "report"}),
+      run_process(dir, {"/usr/bin/env", "ASAN_OPTIONS=verify_asan_link_order=0", "LD_PRELOAD=./held_clock.so",
+                        "RELEASES_CLOCK=" + dir / "crawls", TROUPE_SIM, "diagnose", "--replica", replica,
+                        "--seed", "1", "--time-limit", "2", "--jobs", "1", "--json", "report"}),
       rapidjson::Document()};
   REQUIRE_MESSAGE(result.report.Parse(file_contents(dir / "report")).IsObject(), result.err);
   REQUIRE_MESSAGE(result.report["runs"].Size() == 1, result.out);
@@ -533,6 +534,67 @@ TEST_CASE("a follower whose replies look like appends is not said to lead") {
   const auto result = simulate(dir, {"--replica", link_replica(dir, "variant.py", "never-commits"),
                                      "simple-1", "--seed", "1", "--protocol", protocol});
   CHECK_MESSAGE(contains(result.out, "  Only 000"), result.out);
+}
+
+TEST_CASE("heartbeats are the remedy for messages if fewer would earn the tier, although puts send more") {
+  const auto advice_for = [](const std::string& variant) {
+    const temp_directory dir;
+    return words_of(diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", "simple-2"}));
+  };
+  CHECK(contains(advice_for("local-reads+fixed-heartbeats"), "Send heartbeats less often"));
+  CHECK(contains(advice_for("correct"), "only to as many followers"));
+}
+
+TEST_CASE("of two bugs that each explain a failure, neither is its proven cause") {
+  CHECK(causes_of("answers-at-once+leader-without-majority", "partition-4") ==
+        names{"ack-before-majority?", "leader-without-majority?"});
+}
+
+TEST_CASE("an invalid message is the cause of the failure that it is") {
+  const temp_directory dir;
+  const auto result =
+      diagnose(dir, link_replica(dir, "variant.py", "redirects-to-nobody"), {"--only", "simple-1"});
+  for (const auto& text : {result.out, file_contents(dir / "troupe-failures/index.html")}) {
+    CHECK(contains(text, "caused by an invalid message"));
+    CHECK_FALSE(contains(text, "no rule explains"));
+  }
+  CHECK(result.report["runs"][0]["cause"] == "invalid-message");
+}
+
+TEST_CASE("diagnose accepts followers that relay requests and answers") { check_innocent("relays"); }
+
+TEST_CASE("a relayed request is no reply to an append, and a relayed answer is no append") {
+  const temp_directory dir;
+  diagnose(dir, link_replica(dir, "maelstrom_node.py", "node+relays+answers-at-once"), {"--only", "survey"});
+  const auto protocol = file_contents(dir / "troupe-failures/protocol.json");
+  CAPTURE(protocol);
+  CHECK(contains(protocol, "append_reply"));
+  CHECK_FALSE(contains(protocol, "relay"));
+  CHECK_FALSE(contains(protocol, "result"));
+}
+
+TEST_CASE("a wrong answer that a follower has relayed is the leader's fault") {
+  CHECK(causes_of("node+relays+keeps-first-value", "crash-4", "maelstrom_node.py") == names{"skipped-entry"});
+}
+
+TEST_CASE("only a replica that polls is told to wait, and the page shows code without backticks") {
+  for (const std::string variant : {"polls", "correct"}) {
+    const temp_directory dir;
+    const auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", "survey"});
+    CHECK(contains(words_of(result), "Instead of polling") == (variant == "polls"));
+    CHECK_FALSE(contains(file_contents(dir / "troupe-failures/index.html"), "`"));
+  }
+}
+
+TEST_CASE("a replica keeps the libraries that its user preloads") {
+  const temp_directory dir;
+  const auto replica = dir.write("replica", "#!/bin/sh\ngrep -o -m 1 libresolv /proc/self/maps >&2\n");
+  std::filesystem::permissions(replica, std::filesystem::perms::owner_all);
+  const auto result =
+      run_process(dir, {"/usr/bin/env", "ASAN_OPTIONS=verify_asan_link_order=0", "LD_PRELOAD=libresolv.so.2",
+                        TROUPE_SIM, "--replica", replica, "simple-1"});
+  CHECK_MESSAGE(contains(result.out, "libresolv"), result.out);
+  CHECK_FALSE(contains(result.err, "real time"));
 }
 
 } // namespace troupe::test::diagnose_test

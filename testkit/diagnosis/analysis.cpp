@@ -48,9 +48,10 @@ class failure_link {
     if (!failure_)
       return;
     find_stalled_requests();
-    for (const auto& request : run.observed.operations)
+    rules::for_each_request(run, [&](const operation& request) {
       if (!request.is_put && request.ok() && request.attempts.back().mid == failure_->mid)
         find_missed_put(request);
+    });
   }
 
   /// The instance that has led to the failure, or null.
@@ -107,7 +108,7 @@ class failure_link {
       return false;
     return last.serial == answer_->serial ||
            (is_lost_ && candidate.has_lost && candidate.has_lost(*missed_)) ||
-           (missed_ && found.replica == answer_->from && candidate.has_omitted &&
+           (missed_ && found.replica == run_.origin_of(*answer_).from && candidate.has_omitted &&
             candidate.has_omitted(*missed_));
   }
 
@@ -143,7 +144,8 @@ class failure_link {
     get_ = &get;
     answer_ = get.ok();
     const auto missed = rules::last_acknowledged(run_.observed, get.key, answer_->sent);
-    const auto* leader = run_.leadership_of(answer_->from, answer_->sent);
+    const auto& origin = run_.origin_of(*answer_);
+    const auto* leader = run_.leadership_of(origin.from, origin.sent);
     if (!missed || run_.observed.puts[*missed]->value == get.value)
       return;
     missed_ = missed;
@@ -152,7 +154,7 @@ class failure_link {
 
   /// Whether the reader was elected without the put, or has taken entries from a later leader that lacked it.
   bool was_elected_without(put_index put, const candidacy& reader) const {
-    const auto& ok = *run_.observed.puts[put]->ok();
+    const auto& ok = run_.origin_of(*run_.observed.puts[put]->ok());
     const auto* writer = run_.leadership_of(ok.from, ok.sent);
     if (!writer || writer == &reader || writer->term > reader.term)
       return false;
@@ -213,6 +215,11 @@ void doubt_positions(const checked_run& run, analysis& result) {
   std::erase_if(result.exercised, needs_positions);
 }
 
+/// Whether both rules name one deed: an `ok` counts as a commit.
+bool restates(rule later, rule earlier) {
+  return earlier == rule::ack_before_majority && later == rule::commit_without_majority;
+}
+
 /// @param fitting  the rules with an instance that fits the failure
 void complete(likely_cause& cause, const std::vector<rule>& fitting, const analysis& result) {
   auto& symptom = cause.symptom;
@@ -233,7 +240,12 @@ const finding* analysis::find(rule which) const {
 }
 
 std::optional<rule> analysis::violated_cause() const {
-  return cause && describe(*cause).kind == rule_kind::safety ? cause : std::nullopt;
+  return !causes.empty() && describe(causes.front()).kind == rule_kind::safety ? std::optional(causes.front())
+                                                                               : std::nullopt;
+}
+
+std::optional<rule> analysis::proven_cause() const {
+  return causes.size() == 1 ? std::optional(causes.front()) : std::nullopt;
 }
 
 analysis analyze(const transcript& run, const protocol& known, const course::scenario& scenario,
@@ -257,15 +269,18 @@ analysis analyze(const transcript& run, const protocol& known, const course::sce
     for (auto& item : instances)
       item.found.remedy = item.found.remedy.empty() ? description.remedy : item.found.remedy;
     const auto* cause = failure.cause_among(instances);
-    if (cause && !result.cause)
-      result.cause = description.id;
+    if (cause &&
+        std::ranges::none_of(result.causes, [&](rule earlier) { return restates(description.id, earlier); }))
+      result.causes.push_back(description.id);
     if (std::ranges::any_of(instances, [&](const instance& item) { return failure.fits(item); }))
       fitting.push_back(description.id);
     add_findings(instances, cause, result.findings);
   }
-  result.likely = result.cause ? std::nullopt : failure.find_likely_cause();
+  result.likely = result.causes.empty() ? failure.find_likely_cause() : std::nullopt;
   if (result.likely)
     complete(*result.likely, fitting, result);
+  else if (stats.first_failure)
+    result.is_invalid_message = stats.first_failure->kind == course::failure_kind::protocol_error;
   doubt_positions(interpreted, result);
   explain_grades(interpreted, result);
   return result;

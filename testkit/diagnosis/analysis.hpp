@@ -22,15 +22,17 @@ struct grade_explanation {
 struct analysis {
   /// Returns null if the rule was not found broken.
   const finding* find(rule which) const;
-  /// The cause, if it is a rule of Raft that is violated.
+  /// The only one of the causes. Of several, none is proven, because the run may fail alike without it.
+  std::optional<rule> proven_cause() const;
+  /// The first cause, if it is a rule of Raft that is violated.
   std::optional<rule> violated_cause() const;
 
   std::vector<finding> findings; ///< one for each broken rule and distinct crash, in the order of `rule`
-  /// The rule that has led to the run's first failure, if the evidence connects them. Its finding is that
-  /// case.
-  std::optional<rule> cause;
-  std::optional<likely_cause> likely;    ///< of the first failure, if that has no `cause`, and something fits
-  std::set<rule> exercised;              ///< see rule_description::situation
+  /// The rules whose evidence explains the run's first failure. The finding of each is that case.
+  std::vector<rule> causes;
+  std::optional<likely_cause> likely; ///< of the first failure, if that has no `causes`, and something fits
+  bool is_invalid_message = false;    ///< whether that failure is one, and so its own cause
+  std::set<rule> exercised;           ///< see rule_description::situation
   std::map<rule, std::string> unchecked; ///< the reason for each rule whose inputs are unknown
   std::optional<instant>
       contradiction; ///< when the log positions became impossible, if no violation explains it

@@ -57,12 +57,22 @@ std::span<const std::string> read_traceback(std::span<const std::string> lines, 
   return lines.last(std::min(lines.size(), max_error_lines));
 }
 
+/// Rust ends the line of a panic with its place.
+bool has_reason_below(std::string_view line) {
+  return has_any(line, {" panicked at "}) && line.ends_with(':');
+}
+
 /// The other languages print the error, and then the innermost frame.
 std::span<const std::string> read_stack(std::span<const std::string> lines, reported_error& error) {
   error.text = lines.front();
   for (const std::string_view prefix_end : {"\" java.", "': "}) // Java's thread, and Ruby's frame
     if (const auto at = error.text.find(prefix_end); at != std::string::npos)
       error.text.erase(0, error.text.find(' ', at) + 1);
+  constexpr std::string_view cpp_reason = "  what():  ";
+  if (lines.size() > 1 && has_reason_below(lines[0]))
+    error.text = "panic: " + lines[1];
+  else if (lines.size() > 1 && lines[1].starts_with(cpp_reason))
+    error.text = "exception: " + lines[1].substr(cpp_reason.size());
   for (auto line = lines.begin(); line != lines.end() && error.place.empty(); ++line)
     error.place = place_in(*line);
   return lines.first(std::min(lines.size(), max_error_lines));
@@ -80,10 +90,12 @@ reported_error read_error(const std::vector<std::string>& output) {
   auto shown = std::span(output).last(std::min(output.size(), max_error_lines));
   const auto traceback = std::find_if(output.rbegin(), output.rend(),
                                       [](const auto& line) { return line.starts_with("Traceback ("); });
+  auto stack = std::find_if(output.rbegin(), output.rend(), begins_stack);
+  if (output.rend() - stack > 1 && has_reason_below(stack[1])) // the reason looks like an error of its own
+    ++stack;
   if (traceback != output.rend())
     shown = read_traceback({traceback.base() - 1, output.end()}, error);
-  else if (const auto stack = std::find_if(output.rbegin(), output.rend(), begins_stack);
-           stack != output.rend())
+  else if (stack != output.rend())
     shown = read_stack({stack.base() - 1, output.end()}, error);
   error.text = printable(error.text, max_error_bytes);
   error.kind = error.text.substr(0, error.text.find_first_of(":'\"0123456789"));
@@ -94,7 +106,7 @@ reported_error read_error(const std::vector<std::string>& output) {
 
 bool reports_dead_thread(std::string_view line) {
   return line.starts_with("Exception in thread ") ||
-         has_any(line, {" terminated with exception ", "' panicked at "});
+         has_any(line, {" terminated with exception ", "' panicked at ", ") panicked at "});
 }
 
 } // namespace troupe::diagnosis

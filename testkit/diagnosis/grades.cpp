@@ -59,8 +59,10 @@ advice explain_duplicates(const raft_run& run) {
   constexpr std::array<std::pair<std::string_view, std::string_view>, 3> origins{
       {{"came from the replica that had already answered",
         "Answer a put once, when you apply it, and not at each further acknowledgement."},
-       {"came from another leader", "Send the commit index soon after it rises, and answer only entries "
-                                    "beyond it. Extra appends cost messages."},
+       {"came from another leader",
+        "When you answer a put, send the commit index to the followers that you sent it to, in a message "
+        "without a reply. As a new leader, answer only the entries beyond it. That can cost a tier for "
+        "messages."},
        {"came from another replica", "Answer the entries that you apply only while you lead."}}};
   tally<std::string> senders;
   tally<std::string_view> remedies;
@@ -103,8 +105,8 @@ advice explain_put_latency(const raft_run& run, duration median) {
   if (2 * repeated.hits > repeated.total)
     return {fmt::format(" Of {} puts, {} were answered only after a repeated append.", repeated.total,
                         repeated.hits),
-            "Commit at the reply that makes a majority, and repeat an unacknowledged append sooner. That can "
-            "cost a tier for messages."};
+            "Commit at the reply that makes a majority. While a put lacks one, use a timeout of a few "
+            "milliseconds to repeat it."};
   return {
       "",
       "Append, acknowledge, commit and answer as each message arrives, without a sleep or a timer between."};

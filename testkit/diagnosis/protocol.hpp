@@ -67,6 +67,7 @@ struct raft_message : message {
   std::optional<std::int64_t> term{};
   bool is_heartbeat = false; ///< an append that surely has no entries
   const pattern* matched = nullptr;
+  bool is_relayed_answer = false; ///< see raft_run::origin_of
 };
 
 /// How the replicas' timers behave.

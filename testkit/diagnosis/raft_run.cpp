@@ -54,6 +54,11 @@ raft_run::raft_run(const transcript& source, const protocol& roles)
       add_ack(item);
   }
   count_votes();
+  for (const auto& request : source.operations)
+    if (const auto* answer = find_relayed_answer(request)) {
+      relayed_answers_[request.attempts.back().reply.serial] = answer;
+      messages[static_cast<std::size_t>(answer - messages.data())].is_relayed_answer = true;
+    }
   share shown;
   for (put_index put = 0; put < source.puts.size(); ++put)
     if (source.puts[put]->ok())
@@ -63,13 +68,22 @@ raft_run::raft_run(const transcript& source, const protocol& roles)
                      : std::ranges::any_of(first_appends, [](const auto* item) { return item != nullptr; });
 }
 
+/// Every long loop over a run searches its messages, so the searches call this.
+void raft_run::stop_if_asked() const {
+  constexpr std::size_t searches_per_question = 256;
+  if (searches_++ % searches_per_question == 0 && observed.must_stop && observed.must_stop())
+    throw interrupted();
+}
+
 std::span<const raft_message> raft_run::sent_between(instant from, instant until) const {
+  stop_if_asked();
   const auto first = std::ranges::lower_bound(messages, from, {}, &message::sent);
   return {first, std::ranges::upper_bound(first, messages.end(), until, {}, &message::sent)};
 }
 
 std::span<const raft_message* const> raft_run::arrived_between(replica_id replica, instant from,
                                                                instant until) const {
+  stop_if_asked();
   const auto& list = arrivals_[replica.value];
   const auto first = std::ranges::lower_bound(list, from, {}, &message::arrival);
   return {first, std::ranges::upper_bound(first, list.end(), until, {}, &message::arrival)};
@@ -78,6 +92,7 @@ std::span<const raft_message* const> raft_run::arrived_between(replica_id replic
 // ---- which request a reply answers
 
 std::span<const raft_message* const> raft_run::requests_before(const message& reply) const {
+  stop_if_asked();
   const auto link = requests_.find({reply.to, reply.from});
   if (link == requests_.end())
     return {};
@@ -220,6 +235,7 @@ const raft_message* raft_run::last_heard(const raft_message& request) const {
 }
 
 const term_claim* raft_run::term_of(replica_id replica, instant time) const {
+  stop_if_asked();
   const auto& claims = terms_[replica.value];
   const auto later =
       std::ranges::upper_bound(claims, time, {}, [](const auto& item) { return item.proof->sent; });
@@ -266,6 +282,51 @@ bool raft_run::was_refused(const raft_message& append) const {
       return false;
   }
   return true;
+}
+
+// ---- relays
+
+/// It has come just before the reply and with its value, from a leader that was sent the request's key.
+const raft_message* raft_run::find_relayed_answer(const operation& request) const {
+  const auto& last = request.attempts.back();
+  const auto relay = last.request.to;
+  if (last.result == attempt::answer::none || last.reply.from != relay || !last.request.is_delivered())
+    return nullptr;
+  const auto returned = request.is_put ? std::nullopt : observed.put_of(request.value);
+  const auto is_written = [&](put_index put) { return observed.puts[put] == &request; };
+  const auto is_key = [&](const field& member) { // Maelstrom's keys are small numbers, like terms
+    return member.text == request.key && (!member.number || name_has(words_of(member.name), {"key", "_k_"}));
+  };
+  const auto is_request = [&](const raft_message* item) {
+    return item->from == relay && item->part == role::other &&
+           std::ranges::any_of(item->body->fields, is_key);
+  };
+  const auto inputs = arrived_between(relay, last.reply.sent - prompt_reply, last.reply.sent);
+  const auto found = std::find_if(inputs.rbegin(), inputs.rend(), [&](const raft_message* item) {
+    return item->part == role::other && !item->is_relayed_answer &&
+           (returned ? item->body->puts == std::vector{*returned}
+                     : std::ranges::all_of(item->body->puts, is_written)) &&
+           leadership_of(item->from, item->sent) &&
+           std::ranges::any_of(arrived_between(item->from, last.request.arrival, item->sent), is_request);
+  });
+  return found == inputs.rend() ? nullptr : *found;
+}
+
+const message& raft_run::origin_of(const message& reply) const {
+  const auto found = relayed_answers_.find(reply.serial);
+  return found == relayed_answers_.end() ? reply : *found->second;
+}
+
+bool raft_run::proposes(const raft_message& item, put_index put) const {
+  if (!item.body->carries(put))
+    return false;
+  if (item.part == role::append)
+    return !item.entries() || std::ranges::count(*item.entries(), put) > 0;
+  return item.part == role::other && !item.is_relayed_answer && item.body->type != "read_ok" &&
+         std::ranges::none_of(item.body->fields, [&](const field& member) {
+           return member.text == "read_ok" ||
+                  (member.name.ends_with("from") && member.text == observed.puts[put]->value);
+         });
 }
 
 // ---- where a put can be

@@ -85,6 +85,12 @@ class raft_run {
   /// Whether the append is stale, and its receiver has sent nothing that may acknowledge it.
   bool was_refused(const raft_message& append) const;
 
+  /// The leader's message that a follower has passed on as this reply to a client, or else the reply itself.
+  const message& origin_of(const message& reply) const;
+  /// Whether the message asks its receiver to store the put. A relayed answer only reports a value, and a cas
+  /// also has the one that it expects.
+  bool proposes(const raft_message& item, put_index put) const;
+
   /// Whether the put's entry is of the append's term: its sender was the first to replicate it, and cannot
   /// have logged it in an earlier term. Precondition: the append shows the put.
   bool is_new_in_term(put_index put, const raft_message& append) const;
@@ -111,7 +117,9 @@ class raft_run {
   };
 
   std::span<const raft_message* const> requests_before(const message& reply) const;
+  void stop_if_asked() const;
   void measure_replies();
+  const raft_message* find_relayed_answer(const operation& request) const;
   void add_request(const raft_message& request);
   void add_vote(const raft_message& grant);
   bool accepts_whole_burst(const raft_message& ack) const;
@@ -126,7 +134,9 @@ class raft_run {
   std::vector<std::vector<term_claim>> terms_;                          ///< by replica
   duration reply_delay_;
   bool pre_votes_look_real_ = false;
+  std::map<std::uint64_t, const raft_message*> relayed_answers_; ///< by the serial of the client's reply
   mutable std::map<put_index, spread> spreads_;
+  mutable std::size_t searches_ = 0;
 };
 
 } // namespace troupe::diagnosis

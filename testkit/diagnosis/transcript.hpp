@@ -5,6 +5,7 @@
 #include "testkit/diagnosis/message_body.hpp"
 
 #include <deque>
+#include <functional>
 #include <memory>
 
 namespace troupe::diagnosis {
@@ -60,7 +61,11 @@ struct operation {
   std::string value; ///< written or returned; empty for a key that was not found
   std::vector<attempt> attempts{};
   std::vector<message> duplicate_replies{};
+  bool is_comparison = false; ///< see checked_run::wrong_comparison
 };
+
+/// Ends the recognition or the analysis of a transcript; see `transcript::must_stop`.
+struct interrupted : std::exception {};
 
 class transcript {
  public:
@@ -87,6 +92,8 @@ class transcript {
   /// The puts that can be followed through the messages, because their values are long and unique.
   std::vector<const operation*> puts;
   std::vector<crash_event> crashes; ///< in the order of time; the creator adds them
+  /// If set, it is asked often while the transcript is read. True makes the reader throw `interrupted`.
+  std::function<bool()> must_stop;
 
  private:
   void collect_words();

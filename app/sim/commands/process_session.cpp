@@ -130,8 +130,8 @@ std::string process_session::report(const process_outcome& outcome, const option
   const auto& plan = outcome.result.plan;
   const auto& analysis = outcome.result.analysis;
   std::optional<illustrated_finding> cause;
-  if (const auto* found = analysis.cause && analysis.cause != diagnosis::rule::crash
-                              ? analysis.find(*analysis.cause)
+  if (const auto* found = !analysis.causes.empty() && analysis.causes.front() != diagnosis::rule::crash
+                              ? analysis.find(analysis.causes.front())
                               : nullptr)
     cause = {*found, find_executed_lines(outcome, settings_, found->evidence)};
   return report_failure(outcome,

@@ -74,10 +74,7 @@ class diagnoser {
     if (find_transport()) {
       report_.command =
           fmt::format("troupe-sim diagnose{} --seed {}", replica_arguments(options_), report_.seed);
-      share_of_limit_ = options_.only.empty() ? share_of_runs : share_of_recognition;
-      recognize();
-      share_of_limit_ = share_of_runs;
-      play_rest();
+      play_all();
     }
     if (has_skipped_)
       report_.end = diagnosis_report::ending::time_limit;
@@ -132,6 +129,17 @@ class diagnoser {
   }
 
   // ---- playing
+
+  void play_all() {
+    try {
+      share_of_limit_ = options_.only.empty() ? share_of_runs : share_of_recognition;
+      recognize();
+      share_of_limit_ = share_of_runs;
+      play_rest();
+    } catch (const diagnosis::interrupted&) {
+      has_skipped_ = true;
+    }
+  }
 
   /// Returns nullopt if the diagnosis has to stop. Thread-safe.
   std::optional<played_run> play(const experiment& item) {
@@ -200,6 +208,12 @@ class diagnoser {
     });
   }
 
+  diagnosis::transcript transcript_of(const process_outcome& outcome) const {
+    auto run = outcome.recording.to_transcript(outcome.replay.replicas);
+    run.must_stop = [this] { return analysis_must_stop(settings_.stop_fd); };
+    return run;
+  }
+
   /// Recognizes the protocol from the same runs in every diagnosis, so that a single run repeats exactly.
   void recognize() {
     progress("recognizing the protocol");
@@ -208,8 +222,7 @@ class diagnoser {
       std::vector<const diagnosis::transcript*> found;
       for (const auto* item : experiments_for(kinds)) {
         if (const auto run = kept_.find(item); run != kept_.end() && !transcripts.contains(item))
-          transcripts.emplace(
-              item, run->second.outcome.recording.to_transcript(run->second.outcome.replay.replicas));
+          transcripts.emplace(item, transcript_of(run->second.outcome));
         if (transcripts.contains(item))
           found.push_back(&transcripts.at(item));
       }
@@ -324,7 +337,7 @@ class diagnoser {
     std::set<const experiment*> shown;
     for (const bool is_course : {true, false})
       for (const auto& [item, run] : report_.runs)
-        if (item->is_course() == is_course && run.is_unexplained() && shown.size() < max_stories)
+        if (item->is_course() == is_course && run.fails_without_finding() && shown.size() < max_stories)
           shown.insert(item);
     for (const auto& entry : report_.findings)
       shown.insert(entry.shown_in);

@@ -39,10 +39,23 @@ html render(std::string_view pattern, const Parts&... parts) {
   return {fmt::format(fmt::runtime(pattern), escaped(parts)...)};
 }
 
+/// Shows the words between backticks as code.
+html prose(std::string_view text) {
+  html result;
+  for (;;) {
+    const auto open = text.find('`');
+    const auto close = open == text.npos ? open : text.find('`', open + 1);
+    if (close == text.npos)
+      return result += render("{}", text);
+    result += render("{}<code>{}</code>", text.substr(0, open), text.substr(open + 1, close - open - 1));
+    text.remove_prefix(close + 1);
+  }
+}
+
 html render_paragraphs(const std::vector<std::string>& texts) {
   html result;
   for (const auto& text : texts)
-    result += render("<p>{}</p>\n", text);
+    result += render("<p>{}</p>\n", prose(text));
   return result;
 }
 
@@ -51,8 +64,9 @@ html render_lines(const std::string& lines) {
 }
 
 html render_folded(std::string_view title, const std::string& lines) {
-  return lines.empty() ? html()
-                       : render("<details><summary>{}</summary>{}</details>\n", title, render_lines(lines));
+  return lines.empty()
+             ? html()
+             : render("<details><summary>{}</summary><pre>{}</pre></details>\n", title, prose(lines));
 }
 
 html render_timeline_link(const diagnosis_report::run& run, std::string_view view) {
@@ -141,7 +155,7 @@ html render_overview(const diagnosis_report& report) {
                                          app::pluralize(item.fails.size(), "scenario")
                : is_violation(item.rule().id) ? "violation"
                                               : "advice",
-               render_place(item, number), item.example.finding.remedy);
+               render_place(item, number), prose(item.example.finding.remedy));
   }
   return rows.markup.empty()
              ? rows
@@ -169,18 +183,22 @@ html render_scenario(const diagnosis_report& report, const diagnosis_report::run
   for (std::size_t i = 0; i < report.findings.size(); ++i)
     if (std::ranges::count(report.findings[i].fails, name) > 0)
       row += render(R"( {2}<a href="#finding-{0}">{0}. {1}</a>)", i + 1, report.findings[i].rule().name,
-                    run.likely_cause() ? "likely " : "");
+                    result.analysis.proven_cause() ? "" : "likely ");
   if (const auto* cause = run.likely_cause())
-    row += render("<br><small>{}</small>", cause->symptom.summary);
-  return row += run.is_unexplained() ? render(R"( <a href="#run-{}">what happened</a>)", name) : html();
+    row += render("<br><small>{}</small>", prose(cause->symptom.summary));
+  return row += run.fails_without_finding()
+                    ? render(R"( <a href="#run-{}">{}</a>)", name,
+                             result.analysis.is_invalid_message ? "an invalid message" : "what happened")
+                    : html();
 }
 
 html render_lost_tiers(const diagnosis_report& report) {
   html items;
   for (const auto& [example, scenarios] : report.find_lost_tiers())
-    items += render("<li>Tiers for {} in {}{}: {} <b>{}</b>\n", example.metric,
-                    fmt::format("{}", fmt::join(scenarios, ", ")),
-                    scenarios.size() > 1 ? ". In the first" : "", example.reason, example.remedy);
+    items +=
+        render("<li>Tiers for {} in {}{}: {} <b>{}</b>\n", example.metric,
+               fmt::format("{}", fmt::join(scenarios, ", ")), scenarios.size() > 1 ? ". In the first" : "",
+               prose(example.reason), prose(example.remedy));
   return items.markup.empty() ? items : render("<ul id=\"lost-tiers\">{}</ul>\n", items);
 }
 
@@ -206,27 +224,33 @@ html render_finding(const diagnosis_report& report, const diagnosis_report::entr
   for (const auto& cited : found.evidence)
     messages += render("<tr><td>{} s<td>{} {}<br><code>{}</code>\n",
                        fmt::format("{:.6f}", in_seconds(cited.at.since_start)), to_string(cited.subject()),
-                       cited.remark, cited.content);
+                       prose(cited.remark), cited.content);
   auto body = render("<h3>{}. {} <small>{}</small></h3>\n<p>{}</p>\n<p><b>{}</b> {}</p>\n<table "
                      "class=\"evidence\">{}</table>\n",
-                     number, title_of(found.broken), render_place(item, number), found.summary,
-                     item.example.finding.remedy, item.rule().demand, messages);
+                     number, title_of(found.broken), render_place(item, number), prose(found.summary),
+                     prose(found.remedy), prose(item.rule().demand), messages);
   body += render_lines(fmt::format("{}", fmt::join(found.output, "\n")));
   body += render_timeline_link(run, item.view);
-  body += render("<p class=\"note\">{}</p>\n", describe_reach(report, item));
+  body += render("<p class=\"note\">{}</p>\n", prose(describe_reach(report, item)));
   body += render_folded("Replay it", report.replay_of(*item.shown_in) + '\n' + list_steps(run));
   body += render_code(item.example, fmt::format("line-{}", number));
   return render("<article id=\"finding-{}\">{}</article>\n", number, body);
 }
 
-html render_unexplained(const diagnosis_report& report) {
+/// The failed runs that no finding is blamed for, either with or without an invalid message.
+html render_stories(const diagnosis_report& report, bool is_invalid_message) {
   html result;
   for (const auto& [plan, run] : report.runs)
-    if (run.is_unexplained())
+    if (run.fails_without_finding() && run.result.analysis.is_invalid_message == is_invalid_message)
       result += render("<article id=\"run-{}\"><p>{}</p>{}{}{}</article>\n", plan->name,
-                       describe_failure(run), render_lines(run.page.story), render_timeline_link(run, ""),
+                       prose(describe_failure(run)),
+                       run.page.story.empty() ? html() : render("<pre>{}</pre>", prose(run.page.story)),
+                       render_timeline_link(run, ""),
                        render_folded("Replay it", report.replay_of(*plan) + '\n' + list_steps(run)));
-  return result.markup.empty() ? result : render("<h2>Failures that no rule explains</h2>\n{}", result);
+  return result.markup.empty()
+             ? result
+             : render("<h2>{}</h2>\n{}",
+                      is_invalid_message ? invalid_message_title : "Failures that no rule explains", result);
 }
 
 } // namespace
@@ -242,8 +266,9 @@ std::string format_page(const diagnosis_report& report) {
     body += render_finding(report, report.findings[i], i + 1);
   }
   if (!report.runs.empty())
-    body += render("{}<h2>What was checked</h2>\n{}{}", render_unexplained(report),
-                   render_paragraphs(describe_coverage(report, true)), render_lines(list_protocol(report)));
+    body += render("{}{}<h2>What was checked</h2>\n{}{}", render_stories(report, true),
+                   render_stories(report, false), render_paragraphs(describe_coverage(report, true)),
+                   render_lines(list_protocol(report)));
   return render(R"(<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

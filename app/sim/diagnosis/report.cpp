@@ -88,15 +88,16 @@ bool diagnosis_report::run::counts_for(rule which) const {
 }
 
 bool diagnosis_report::run::fails_by(const diagnosis::finding& found) const {
-  return result.analysis.cause && result.analysis.find(*result.analysis.cause) == &found;
+  return std::ranges::count(result.analysis.causes, found.broken) > 0 &&
+         result.analysis.find(found.broken) == &found;
 }
 
 const diagnosis::likely_cause* diagnosis_report::run::likely_cause() const {
   return plan->is_course() && result.analysis.likely ? &*result.analysis.likely : nullptr;
 }
 
-bool diagnosis_report::run::is_unexplained() const {
-  return !result.verdict.passed() && !result.analysis.cause && !likely_cause();
+bool diagnosis_report::run::fails_without_finding() const {
+  return !result.verdict.passed() && result.analysis.causes.empty() && !likely_cause();
 }
 
 std::string diagnosis_report::entry::list_failures() const {
@@ -126,8 +127,11 @@ void diagnosis_report::collect_findings() {
       if (!played.counts_for(found.broken))
         continue;
       auto& item = add_finding(distinct, found, *plan);
-      if (plan->is_course() && played.fails_by(found))
-        item.fails.push_back(plan->name);
+      if (!plan->is_course() || !played.fails_by(found))
+        continue;
+      item.fails.push_back(plan->name);
+      if (!played.result.analysis.proven_cause())
+        item.likely_fails.push_back(plan->name);
     }
   for (const auto& [plan, played] : runs)
     if (played.likely_cause())

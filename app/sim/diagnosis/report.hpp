@@ -15,8 +15,8 @@ struct diagnosis_report {
     bool fails_by(const diagnosis::finding& found) const;
     /// The likely cause of a scenario's failure, or null. The other runs cost no marks, and get none.
     const diagnosis::likely_cause* likely_cause() const;
-    /// Whether it has failed without a proven or a likely cause.
-    bool is_unexplained() const;
+    /// Whether it has failed, and no finding is the proven or a likely cause.
+    bool fails_without_finding() const;
 
     const experiment* plan;
     run_result result;
@@ -87,6 +87,8 @@ struct diagnosis_report {
 
 /// A heading, such as "Crashes".
 std::string_view to_string(diagnosis_report::group which);
+
+inline constexpr std::string_view invalid_message_title = "Failures caused by an invalid message";
 
 // These parts are in both the text and the page. Each string is a paragraph, or has whole lines.
 std::string describe_outcome(const diagnosis_report& report);

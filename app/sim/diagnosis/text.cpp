@@ -64,6 +64,36 @@ std::string summarize(const diagnosis_report::entry& item, std::size_t number) {
          paragraph(item.fit, 4) + paragraph(found.remedy, 4);
 }
 
+bool is_unexplained(const diagnosis_report::run& run) {
+  return run.fails_without_finding() && !run.result.analysis.is_invalid_message;
+}
+
+/// The runs that such a message has failed, and what was wrong with it in one of them.
+std::string summarize_invalid_messages(const diagnosis_report& report, bool colour) {
+  const diagnosis_report::run* example = nullptr;
+  std::vector<std::string> names;
+  std::size_t others = 0;
+  for (const auto& [plan, run] : report.runs) {
+    if (!run.result.analysis.is_invalid_message)
+      continue;
+    if (!example || (plan->is_course() && names.empty()))
+      example = &run;
+    if (plan->is_course())
+      names.push_back(plan->name);
+    else
+      ++others;
+  }
+  if (!example)
+    return {};
+  if (others > 0)
+    names.push_back(app::pluralize(others, "other run"));
+  return heading(invalid_message_title, colour) + labelled("-", describe_failure(*example)) +
+         paragraph(
+             fmt::format("Correct that message: the simulator fails a run for a single one. This fails {}.",
+                         fmt::join(names, ", ")),
+             4);
+}
+
 /// The failed runs without a cause. Those that are not the course's are only named until the violations and
 /// the scenarios are fixed.
 std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
@@ -74,7 +104,7 @@ std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
   std::vector<std::string> others;
   std::map<course::failure_kind, std::vector<const diagnosis_report::run*>> scenarios;
   for (const auto& [plan, run] : report.runs)
-    if (plan->is_course() && run.is_unexplained())
+    if (plan->is_course() && is_unexplained(run))
       scenarios[run.result.stats.first_failure->kind].push_back(&run);
   for (const auto& [kind, alike] : scenarios) {
     std::vector<std::string_view> names;
@@ -86,7 +116,7 @@ std::string summarize_unexplained(const diagnosis_report& report, bool colour) {
             (names.empty() ? "" : fmt::format(" (also {}: {})", to_string(kind), fmt::join(names, ", "))));
   }
   for (std::size_t count = scenarios.size(); const auto& [plan, run] : report.runs) {
-    if (plan->is_course() || !run.is_unexplained() || !report.milestones.empty())
+    if (plan->is_course() || !is_unexplained(run) || !report.milestones.empty())
       continue;
     if (!has_violation && ++count <= max_other_runs)
       text += labelled("-", describe_failure(run));
@@ -134,7 +164,9 @@ std::string summarize_findings(const diagnosis_report& report, std::size_t max_f
     }
     lines += rest.empty() ? "" : labelled("-", fmt::format("On the page: {}.", fmt::join(rest, ", ")));
     text += lines.empty() ? "" : heading(to_string(which), colour) + lines;
-    text += which == group::cause_of_failure ? summarize_unexplained(report, colour) : "";
+    text += which == group::cause_of_failure
+                ? summarize_invalid_messages(report, colour) + summarize_unexplained(report, colour)
+                : "";
   }
   return text;
 }
@@ -190,6 +222,22 @@ std::string summarize_within(const diagnosis_report& report, std::ptrdiff_t max_
   }
 }
 
+/// A paragraph for a replica that polls; empty for any other.
+std::string suggest_waiting(const diagnosis_report& report) {
+  constexpr double min_turns_per_second = 200;
+  double turns = 0, seconds = 0;
+  for (const auto& [plan, run] : report.runs) {
+    turns += static_cast<double>(run.result.idle_turns);
+    seconds += in_seconds(run.result.stats.elapsed) * static_cast<double>(run.result.plan.scenario->replicas);
+  }
+  if (seconds < 1 || turns < min_turns_per_second * seconds)
+    return {};
+  return fmt::format(
+      "Each replica woke up {:.0f} times a second without a message, which makes these runs slow. Instead of "
+      "polling, wait in `select` for a message, with the time until your next timer as its timeout.",
+      turns / seconds);
+}
+
 // ---- the evidence
 
 std::string format_evidence(const diagnosis_report& report, bool colour) {
@@ -202,7 +250,7 @@ std::string format_evidence(const diagnosis_report& report, bool colour) {
             fmt::format("{}  replay: {}\n", report.runs.at(item.shown_in).page.files,
                         report.replay_of(*item.shown_in));
   for (const auto& [plan, run] : report.runs)
-    if (run.is_unexplained())
+    if (run.fails_without_finding())
       text += fmt::format("\n{}{}{}{}  replay: {}\n", paragraph(describe_failure(run), 0),
                           run.page.story.empty() ? "" : list_steps(run), run.page.story, run.page.files,
                           report.replay_of(*plan));
@@ -316,6 +364,8 @@ std::vector<std::string> describe_coverage(const diagnosis_report& report, bool 
   constexpr std::size_t max_names = 2;
   const auto rules = report.find_coverage();
   std::vector<std::string> texts;
+  if (auto advice = suggest_waiting(report); !advice.empty())
+    texts.push_back(std::move(advice));
   std::vector<std::string_view> partial;
   for (const auto& [plan, run] : report.runs)
     if (run.result.stats.is_partial)

@@ -79,6 +79,9 @@ class process_cluster {
   /// Lets the replicas run until there is something to report, or until the deadline. Throws needs_real_time.
   virtual wake_up run_until(instant deadline) = 0;
 
+  /// How often the replicas have woken up without getting or sending a message; 0 on real time.
+  virtual std::uint64_t idle_turns() const { return 0; }
+
   /// Frames and sends a message. Does nothing if the replica is not running.
   /// @param give_up  when to report `on_hang` if the transport blocks its sender
   virtual void send(replica_id to, std::string message, instant give_up) = 0;

@@ -155,7 +155,10 @@ virtual_process::virtual_process(const launch& setup, random_source& rng)
 
 void virtual_process::spawn(const launch& setup) {
   auto environment = config_.environment(setup.id);
-  environment.push_back(fmt::format("LD_PRELOAD={}", state_->library_path.data()));
+  // The user's libraries come first, so that they wrap ours as they would wrap the C library.
+  const auto* inherited = std::getenv("LD_PRELOAD");
+  environment.push_back(fmt::format("LD_PRELOAD={}{}{}", inherited ? inherited : "", inherited ? ":" : "",
+                                    state_->library_path.data()));
   environment.push_back(fmt::format("{}={}", preload::state_variable, path_for_children(memory_)));
   // Otherwise Python holds its output back, and loses it when it is killed. On real time, this would add
   // latency.

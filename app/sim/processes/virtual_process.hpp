@@ -45,6 +45,8 @@ class virtual_process {
   /// Runs threads until all of them wait. Throws needs_real_time.
   outcome run_turn(instant now, const record_sink& sink);
 
+  /// Rises whenever a message comes or goes.
+  std::uint64_t progress() const { return state_->progress; }
   child_process& child() { return *child_; }
 
  private:

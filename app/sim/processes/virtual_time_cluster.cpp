@@ -43,6 +43,7 @@ class virtual_time_cluster final : public process_cluster {
   }
 
   instant now() const override { return now_; }
+  std::uint64_t idle_turns() const override { return idle_turns_; }
 
   wake_up run_until(instant deadline) override {
     for (has_activity_ = false; !has_activity_;) {
@@ -175,8 +176,10 @@ class virtual_time_cluster final : public process_cluster {
 
   void run_turn(virtual_replica& replica) {
     using enum virtual_process::outcome;
+    const auto messages = replica.process->progress();
     const auto outcome = replica.process->run_turn(
         now_, [&](const auto& header, std::string_view bytes) { on_record(replica, header, bytes); });
+    idle_turns_ += replica.process->progress() == messages ? 1 : 0;
     replica.inbox.retry();
     switch (outcome) {
     case waiting:
@@ -287,6 +290,7 @@ class virtual_time_cluster final : public process_cluster {
   scratch_directory overlay_; ///< must outlive the replicas
   std::vector<std::unique_ptr<virtual_replica>> replicas_;
   instant now_ = virtual_start;
+  std::uint64_t idle_turns_ = 0;
   bool has_activity_ = false;
   bool interrupted_ = false;
 };

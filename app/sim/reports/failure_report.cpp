@@ -52,10 +52,13 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
                          const std::optional<course::failure>& failure,
                          const std::vector<illustrated_finding>& focus) {
   annotated_trace result{{}, {.grades = grade_lines(outcome.result)}};
+  for (auto& line : result.notes.grades)
+    std::ranges::replace(line, '`', '"');
   std::vector<diagnosis::evidence_item> links;
   std::vector<std::size_t> titles;
-  const auto add = [&](const std::string& text, const diagnosis::evidence_item& link) {
-    result.notes.findings.push_back({text});
+  const auto add = [&](std::string text, const diagnosis::evidence_item& link) {
+    std::ranges::replace(text, '`', '"'); // the viewer shows plain text
+    result.notes.findings.push_back({std::move(text)});
     links.push_back(link);
   };
   const auto add_title = [&](const diagnosis::finding& found) {
@@ -108,8 +111,14 @@ std::string likely_cause_of(const diagnosis::analysis& analysis) {
 }
 
 std::string cause_of(const run_result& run, const std::optional<illustrated_finding>& cause) {
-  if (cause)
-    return fmt::format("  The cause is {}.\n{}", title_of(cause->finding.broken), format_finding(*cause));
+  if (cause) {
+    auto text = fmt::format("  {} is {}.\n{}", run.analysis.proven_cause() ? "The cause" : "A likely cause",
+                            title_of(cause->finding.broken), format_finding(*cause));
+    for (const auto other : std::span(run.analysis.causes).subspan(1))
+      text += fmt::format("  Another likely cause is {}.\n{}", title_of(other),
+                          format_finding({*run.analysis.find(other), {}}));
+    return text;
+  }
   const auto broken = list_violations({run});
   const auto likely = likely_cause_of(run.analysis);
   return broken.empty()
@@ -273,7 +282,7 @@ run_page write_run_page(const process_outcome& outcome, const trace::header& hea
     page.path = path;
   });
   page.files += writes_output ? write_output(outcome, stem) : "";
-  if (failure && !outcome.result.analysis.cause)
+  if (failure && outcome.result.analysis.causes.empty())
     page.story =
         explanation_of(trace.text) + last_output_of(outcome) + cause_of(outcome.result, std::nullopt);
   return page;
@@ -302,10 +311,11 @@ std::string describe_fallback(const options& opts, std::string_view reason) {
 void write_requested_files(const process_outcome& outcome, const trace::header& header, const options& opts,
                            const std::string& replica_traces) {
   const auto& analysis = outcome.result.analysis;
-  const auto cause = analysis.cause ? std::vector{illustrated_finding{*analysis.find(*analysis.cause), {}}}
-                                    : std::vector<illustrated_finding>();
+  std::vector<illustrated_finding> causes;
+  for (const auto cause : analysis.causes)
+    causes.push_back({*analysis.find(cause), {}});
   const auto [trace, notes, last_events] =
-      trace_of(outcome, header, outcome.result.stats.first_failure, cause);
+      trace_of(outcome, header, outcome.result.stats.first_failure, causes);
   if (!opts.trace.empty())
     write_file(opts.trace, trace);
   if (opts.html.empty())

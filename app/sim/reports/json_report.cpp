@@ -120,8 +120,15 @@ void write_run(json_writer& out, const run_result& run) {
   out.member("warnings", run.verdict.warnings);
   out.member("tiers", run.verdict.tiers);
   out.member("findings", run.analysis.findings, [&](const auto& found) { write_finding(out, found); });
-  if (run.analysis.cause)
-    out.member("cause", describe(*run.analysis.cause).name);
+  std::vector<std::string_view> causes;
+  for (const auto cause : run.analysis.causes)
+    causes.push_back(describe(cause).name);
+  if (run.analysis.is_invalid_message)
+    out.member("cause", std::string_view("invalid-message"));
+  else if (causes.size() == 1)
+    out.member("cause", causes.front());
+  else if (!causes.empty())
+    out.member("likely_causes", causes);
   if (run.analysis.likely) {
     out.key("symptom");
     out.object([&] { write_finding(out, run.analysis.likely->symptom); });

@@ -1,6 +1,7 @@
 #include "app/sim/runs/process_run.hpp"
 
 #include "app/sim/processes/process_cluster.hpp"
+#include "app/sim/system/parallel.hpp"
 #include "app/sim/system/scratch_directory.hpp"
 #include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/cost_model.hpp"
@@ -231,11 +232,13 @@ class process_run final : process_listener {
         forbidden && analysis.find(*forbidden)) {
       stats.first_failure = as_failure(*analysis.find(*forbidden), start_);
       stats.violations.push_back(to_string(*stats.first_failure));
-      analysis.cause = forbidden;
+      analysis.causes = {*forbidden};
+      analysis.is_invalid_message = false;
       analysis.likely.reset();
     }
     auto graded = make_result(plan_, scenario_, std::move(stats), simulation_.errors());
     graded.analysis = std::move(analysis);
+    graded.idle_turns = cluster_->idle_turns();
     if (is_virtual())
       graded.hash = hash_.value();
     return graded;
@@ -285,6 +288,13 @@ course::failure as_failure(const diagnosis::finding& found, instant start) {
           .key = found.key};
 }
 
+bool analysis_must_stop(int stop_fd) {
+  if (!stop_requested(stop_fd))
+    return false;
+  static const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(500);
+  return std::chrono::steady_clock::now() >= deadline;
+}
+
 diagnosis::analysis analyze(const run_recording& recording, const course::scenario& scenario,
                             const course::run_stats& stats, const process_settings& settings) {
   if (!recording.has_all_messages()) {
@@ -294,7 +304,8 @@ diagnosis::analysis analyze(const run_recording& recording, const course::scenar
       nothing.unchecked[rule.id] = "the messages did not fit into memory";
     return nothing;
   }
-  const auto run = recording.to_transcript(scenario.replicas);
+  auto run = recording.to_transcript(scenario.replicas);
+  run.must_stop = [&] { return analysis_must_stop(settings.stop_fd); };
   return diagnosis::analyze(
       run, settings.recognizes_protocol ? diagnosis::recognize({&run}, settings.protocol) : settings.protocol,
       scenario, stats);
@@ -306,7 +317,11 @@ std::optional<process_outcome> run_processes(const run_plan& plan, const process
   std::unique_lock lock(socket_mutex, std::defer_lock);
   if (plan.mode == run_mode::real && plan.scenario->transport != json::transport_kind::datagram)
     lock.lock();
-  return process_run(plan, settings, observer).run();
+  try {
+    return process_run(plan, settings, observer).run();
+  } catch (const diagnosis::interrupted&) {
+    return std::nullopt;
+  }
 }
 
 } // namespace troupe::sim

@@ -59,4 +59,8 @@ diagnosis::analysis analyze(const run_recording& recording, const course::scenar
 std::optional<process_outcome> run_processes(const run_plan& plan, const process_settings& settings,
                                              run_observer& observer);
 
+/// For transcript::must_stop. After a signal, all analyses together get half a second, which lets the usual
+/// ones finish. A longer one throws diagnosis::interrupted.
+bool analysis_must_stop(int stop_fd);
+
 } // namespace troupe::sim

@@ -54,7 +54,8 @@ struct run_result {
   diagnosis::analysis analysis; ///< only for processes
   /// Hash of all events, identical for identical plans. Not on real time.
   std::optional<std::uint64_t> hash;
-  std::uint64_t steps = 0; ///< Raft steps of all replicas; in-process runs only
+  std::uint64_t steps = 0;      ///< Raft steps of all replicas; in-process runs only
+  std::uint64_t idle_turns = 0; ///< see process_cluster::idle_turns
 };
 
 struct run_results {

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A node for Maelstrom's lin-kv workload: the corrected Raft of docs/examples/flaky behind an adaptor.
 
-If it is started through a link whose name contains "stale", every node answers reads from its own state.
+The name of a link to it can add changes of variant.py, as in `node+relays`.
+With "stale", every node answers reads from its own state.
 """
 
 import json
@@ -9,12 +10,14 @@ import os
 import select
 import sys
 
-EXAMPLE = os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../../docs/examples/flaky/replica.py")
+sys.dont_write_bytecode = True
+import variant
+
+NAME = os.path.basename(sys.argv[0])
 KEY_DOES_NOT_EXIST, PRECONDITION_FAILED = 20, 22
 
 example = {"__name__": "example"}
-with open(EXAMPLE) as source:
-    exec(source.read().replace("stored[self.majority]", "stored[-self.majority]"), example)
+exec(variant.source_of(NAME.partition("+")[2] or "correct"), example)
 
 
 def transmit(message):
@@ -30,7 +33,7 @@ class Node(example["Replica"]):
             super().send(receiver, kind, **fields)
 
     def receive(self, message):
-        if message["type"] == "read" and "stale" in os.path.basename(sys.argv[0]):
+        if message["type"] == "read" and "stale" in NAME:
             self.send(message["src"], "ok", MID=message["msg_id"], **self.execute(message))
         elif message["type"] in ("read", "write", "cas"):
             self.on_request({"MID": message["msg_id"], **message})
@@ -53,7 +56,8 @@ class Node(example["Replica"]):
             return {"reply": {"type": "read_ok", "value": self.values[key]}}
         if kind == "cas" and self.values[key] != request["from"]:
             return {"reply": {"type": "error", "code": PRECONDITION_FAILED}}
-        self.values[key] = request["to" if kind == "cas" else "value"]
+        if key not in self.values or "keeps-first-value" not in NAME:
+            self.values[key] = request["to" if kind == "cas" else "value"]
         return {"reply": {"type": kind + "_ok"}}
 
 

@@ -136,6 +136,12 @@ BUGS = {
 
 # For tests of the report.
 FAULTS = {
+    "fixed-heartbeats": [("self.log[-1])\n        self.replicate()", "self.log[-1])\n        for peer in self.peers: self.send_entries(peer)")],
+    "answers-at-once": [("self.proposed.append(self.log[-1])", 'self.send(request["src"], "ok", MID=request["MID"], **self.execute(request))'),
+                        ('waiting.\n                if self.role == "leader":', "waiting.\n                if False:")],
+    "redirects-to-nobody": [('"redirect", MID', '"redirect", leader="", MID')],
+    "campaigns-at-every-message": [before("# A sender with an older", 'if message["type"] == "request_vote" and random.random() < 0.3: return self.start_election()')],
+    "polls": [("replica.tick()", "0 * replica.tick()")],
     "many-heartbeats": [("HEARTBEAT_INTERVAL = 0.1", "HEARTBEAT_INTERVAL = 0.03")],
     "garbles-values": [('self.values[request["key"]] = request["value"]', 'self.values[request["key"]] = request["value"][::-1]')],
     "two-crashes": [before(WIN, 'if self.term > 2: {}["<script>alert(1)</script>"]'), before(READ_REPLY, '1 / (len(self.log) - 40)')],
@@ -215,6 +221,16 @@ LEGAL = {
         if len(halves) == 2:
             self.receive(eval(halves[0] + halves[1]))""")],
     "proxies": FORWARDS,
+    # The answer goes back through the follower. Both messages have terms, like an append and its reply.
+    "relays": [(QUEUE, "self.relay(request) if self.leader != NO_LEADER and time.monotonic() < self.trusts_until else " + QUEUE),
+               ("self.values = {}", "self.values, self.trusts_until = {}, 0"), before(PREVIOUS, "self.trusts_until = time.monotonic() + 0.11"),
+               ("self.redirect(self.queued.pop(0))", "self.relay(self.queued.pop(0))"),
+               before(TRANSMIT, """if isinstance(dst, list):
+            return self.send(dst[1], kind, **fields) if dst[0] == self.id else self.send(dst[0], "result", term=self.term, client=dst[1], reply={"kind": kind, **fields})"""),
+               before(NEW_TERM, """if message["type"] == "relay": return self.on_request(message["request"])
+        if message["type"] == "result": return self.send(message["client"], **message["reply"])"""), methods("""
+    def relay(self, request):
+        self.send(self.leader, "relay", term=self.term, request={**request, "src": [self.id, request["src"]]})""")],
     "whole-log": [("first = self.next_index[peer]", "first = 1"), ("first + MAX_ENTRIES", ""), ("if len(self.log) - index > MAX_ENTRIES:", "if False:")]
                  + on_the_wire("drop_previous", "add_previous"),
     "broadcast-parts": [("        for peer in self.peers:\n            self.send_entries(peer)", """

@@ -56,7 +56,7 @@ TEST_CASE_FIXTURE(first_term, "causes: a violation that concerns the missed put 
   send(1, 3, "other", 1); // so that it may be a proxy
   answer(1, "oldvalue");
   const auto result = analyze();
-  CHECK_FALSE(result.cause);
+  CHECK_FALSE(result.proven_cause());
   CHECK(result.likely.value().suspects.at(0) == diagnosis::rule::ack_before_majority);
 }
 
@@ -147,7 +147,7 @@ TEST_CASE_FIXTURE(written_run, "rules: a finding counts entries as the replica d
 
 TEST_CASE_FIXTURE(four_entries, "causes: a put is committed by a replica that has stepped down") {
   copy(0, 1, {1, 2}, {1, 4}, {"newvalue"});
-  bool is_blamed = false;
+  bool is_blamed = false, commits_later = false;
   int index = 5, sender = 0;
   SUBCASE("it is") {
     campaign(0, 2, {1, 5});
@@ -168,10 +168,26 @@ TEST_CASE_FIXTURE(four_entries, "causes: a put is committed by a replica that ha
     campaign(0, 2, {1, 5});
     index = 4;
   }
+  SUBCASE("it commits the put only after the answer") {
+    campaign(0, 2, {1, 5});
+    index = 4;
+    commits_later = true;
+  }
+  SUBCASE("the indexes are ambiguous") {
+    copy(0, 1, {1}, {1, 5}, {"value6"});
+    copy(0, 1, {3}, {1, 4}, {"value6"});
+    campaign(0, 2, {1, 6});
+  }
+  SUBCASE("no vote is recognized") {
+    recognizes_votes = false;
+    campaign(0, 2, {1, 5});
+  }
   commit(sender, 2, index);
   campaign(1, 3, {1, 5}, {2, 3});
   copy(1, 3, {2, 3}, {1, 4}, {"newvalue"});
   read(1, "newvalue");
+  if (commits_later)
+    commit(0, 2, 5);
   REQUIRE(symptom_of(*this) == "unanswered-put");
   CHECK((analyze().likely->suspects == std::vector{rule::leader_without_majority}) == is_blamed);
 }
@@ -191,6 +207,67 @@ TEST_CASE_FIXTURE(four_entries, "causes: a candidate's append is the retry of a 
   REQUIRE(found);
   CHECK(found->remedy.starts_with("Step down") == is_retry);
   CHECK(found->code_words.empty() != is_retry);
+}
+
+TEST_CASE_FIXTURE(first_term, "causes: a wrong reply to a cas has the cause that a read would have") {
+  failure = course::failure_kind::not_linearizable;
+  store(0, 1, {1, 2}, "newvalue");
+  const auto compare = [&](std::string_view expected, std::string_view reply, int code) {
+    send(client, 0, "cas", fmt::format(R"("MID":"G","key":"k","from":"{}","to":"nextvalue")", expected));
+    replicate(0, 1, {1, 2}, "nextvalue");
+    send(0, client, reply, fmt::format(R"("MID":"G","code":{})", code));
+  };
+  std::string expected = "skipped-entry!";
+  SUBCASE("it finds the old value") { compare("oldvalue", "cas_ok", 0); }
+  SUBCASE("it does not find the new one") { compare("newvalue", "error", 22); }
+  SUBCASE("it does not find the key") { compare("oldvalue", "error", 20); }
+  SUBCASE("it does not find another value, which says nothing about the put") {
+    compare("oldvalue", "error", 22);
+    expected = "";
+  }
+  CHECK(verdict() == expected);
+}
+
+TEST_CASE_FIXTURE(first_term,
+                  "causes: a leader is blamed for a follower's answer only if it has sent that value") {
+  store(0, 1, {1, 2}, "newvalue");
+  ask(1);
+  send(1, 0, "relay", R"("key":"k")");
+  std::string content;
+  SUBCASE("it has") { content = "oldvalue"; }
+  SUBCASE("it has sent the right one") { content = "newvalue"; }
+  SUBCASE("it has sent an index") { content = "2"; }
+  send(0, 1, "result", fmt::format(R"("content":"{}")", content));
+  answer(1, "oldvalue");
+  CHECK(verdict() == (content == "oldvalue" ? "skipped-entry!" : ""));
+}
+
+TEST_CASE_FIXTURE(four_entries, "causes: a cas that fails behind a repeated put shows no skipped entry") {
+  copy(0, 1, {1, 2}, {1, 4}, {"value5"});
+  acknowledge(0, "value5");
+  copy(0, 1, {1, 2}, {1, 5}, {"value6", "value5"});
+  acknowledge(0, "value6");
+  send(client, 0, "cas", R"("MID":"G","key":"k","from":"value6","to":"value7")");
+  send(0, client, "error", R"("MID":"G","code":22)");
+  CHECK(verdict() == "applied-twice!");
+}
+
+TEST_CASE_FIXTURE(four_entries, "safeguards: a client's retry may be applied again") {
+  bool has_retried = false;
+  SUBCASE("it has retried") {
+    has_retried = true;
+    put(0, "value5");
+    send(0, client, "fail", R"("MID":"Mvalue5")");
+    wait(-110us); // a retry leaves at the instant of the rejection
+  }
+  SUBCASE("it has not") {}
+  put(0, *known.insert("value5").first);
+  copy(0, 1, {1, 2}, {1, 4}, {"value5"});
+  acknowledge(0, "value5");
+  copy(0, 1, {1, 2}, {1, 5}, {"value6", "value5"});
+  acknowledge(0, "value6");
+  read(0, "value5");
+  CHECK(is_accused_of(rule::applied_twice) != has_retried);
 }
 
 } // namespace troupe::test::diagnosis_test

@@ -103,7 +103,7 @@ TEST_CASE_FIXTURE(
   }
   read(3, "oldvalue");
   CHECK(is_accused_of(rule::vote_for_stale_log));
-  CHECK((analyze().cause == rule::vote_for_stale_log) == is_cause);
+  CHECK((analyze().proven_cause() == rule::vote_for_stale_log) == is_cause);
 }
 
 TEST_CASE_FIXTURE(first_term,
@@ -133,7 +133,7 @@ TEST_CASE_FIXTURE(first_term,
   }
   read(3, "oldvalue");
   CHECK(is_accused_of(rule::leader_without_majority));
-  CHECK((analyze().cause == rule::leader_without_majority) == is_cause);
+  CHECK((analyze().proven_cause() == rule::leader_without_majority) == is_cause);
 }
 
 TEST_CASE_FIXTURE(first_term,
@@ -166,7 +166,7 @@ TEST_CASE_FIXTURE(first_term,
   }
   read(3, "oldvalue");
   CHECK(is_accused_of(rule::double_vote));
-  CHECK((analyze().cause == rule::double_vote) == is_cause);
+  CHECK((analyze().proven_cause() == rule::double_vote) == is_cause);
 }
 
 } // namespace troupe::test::diagnosis_test

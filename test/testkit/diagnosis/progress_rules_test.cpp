@@ -156,4 +156,23 @@ TEST_CASE("an error's place is its innermost frame outside the language's librar
   CHECK(place_in({}).empty());
 }
 
+TEST_CASE("an error's reason may be on its next line") {
+  for (const std::string reason : {"index out of bounds", "unwrap on an Error: closed"}) {
+    const auto error =
+        diagnosis::read_error({"thread 'main' panicked at src/main.rs:9:5:", reason, "note: run with"});
+    CHECK(error.text == "panic: " + reason);
+    CHECK(error.place == "src/main.rs:9");
+  }
+  CHECK(diagnosis::read_error({"thread 'main' panicked at src/main.rs:9:5:"}).place == "src/main.rs:9");
+  CHECK(diagnosis::read_error({"terminate called after throwing an instance of 'e'", "  what():  map::at"})
+            .text == "exception: map::at");
+}
+
+TEST_CASE_FIXTURE(four_entries, "recognition and analysis end when they are asked to") {
+  auto run = transcript();
+  run.must_stop = [] { return true; };
+  CHECK_THROWS_AS(diagnosis::recognize({&run}, {}), diagnosis::interrupted);
+  CHECK_THROWS_AS(diagnosis::analyze(run, {}, {}, {}), diagnosis::interrupted);
+}
+
 } // namespace troupe::test::diagnosis_test

@@ -281,6 +281,11 @@ TEST_CASE_FIXTURE(first_term, "safeguards: a value on a minority, for which anot
     put(0, "doubtful");
     elect(0, 2, {1, 2});
   }
+  SUBCASE("it is of an earlier term, and known to be on a minority") {
+    put(0, "doubtful");
+    offer(0, 1, 1, "doubtful");
+    elect(0, 2, {1, 2});
+  }
   SUBCASE("the reader does not lead") { put(reader = 1, "doubtful"); }
   read(reader, "doubtful");
   CHECK(is_accused_of(rule::uncommitted_read) == is_guilty);

@@ -115,6 +115,8 @@ class written_run {
                                               "test");
     protocol.patterns[diagnosis::role::append][0].positions[diagnosis::position::prev_index].offset =
         index_offset;
+    if (!recognizes_votes)
+      protocol.patterns.erase(diagnosis::role::vote);
     if (!is_recognized)
       protocol = {};
     protocol.timers = timers;
@@ -123,14 +125,16 @@ class written_run {
     return diagnosis::analyze(transcript(), protocol, scenario, stats);
   }
 
-  /// The names of the broken rules. The one that has led to the failure is followed by `!`.
+  /// The names of the broken rules. `!` follows the proven cause of the failure, and `?` each of several.
   std::string verdict() const {
     const auto result = analyze();
     CHECK_FALSE(result.unchecked.contains(diagnosis::rule::vote_for_stale_log));
     std::string text;
     for (const auto& found : result.findings)
       text += fmt::format("{}{}{}", text.empty() ? "" : " ", describe(found.broken).name,
-                          result.cause == found.broken ? "!" : "");
+                          result.proven_cause() == found.broken                 ? "!"
+                          : std::ranges::count(result.causes, found.broken) > 0 ? "?"
+                                                                                : "");
     return text;
   }
 
@@ -142,6 +146,7 @@ class written_run {
 
   std::size_t requests = 0; ///< of the scenario's steady load
   bool is_recognized = true;
+  bool recognizes_votes = true;
   int index_offset = 0; ///< of the previous index
   diagnosis::timers timers{150ms, 6s};
   course::failure_kind failure = course::failure_kind::wrong_value;

@@ -39,7 +39,8 @@ std::span<const rule_description> symptoms() {
           "redirect fail leader"),
       symptom(
           rule::stuck_replication, "stuck-replication",
-          "Repeat entries until they are acknowledged. At a refusal, go back to where that log ends.",
+          "Repeat entries until they are acknowledged, as many as fit into a message. At a refusal, go back "
+          "to where that log ends.",
           "A put commits only when a majority has it and all earlier entries, and any message can be lost.",
           "next index entr"),
       symptom(rule::slow_start, "slow-start",
@@ -48,7 +49,7 @@ std::span<const rule_description> symptoms() {
               "the gets.",
               "timeout elect"),
       symptom(rule::few_messages, "few-messages",
-              "Send each put to all followers, in smaller batches, and let them acknowledge it.",
+              "Send each put at once, or in smaller batches, and let the followers acknowledge it.",
               "The course takes too few messages as a sign that puts are not replicated.", ""),
       symptom(rule::unanswered_put, "unanswered-put",
               "Keep the client and the MID in each entry. As the leader, answer every put that you apply, "

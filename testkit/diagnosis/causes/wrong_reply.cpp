@@ -25,8 +25,8 @@ const raft_message* first_commit_of(const raft_run& run, put_index put, instant 
 class wrong_value {
  public:
   wrong_value(const checked_run& run, const operation& get, put_index missed)
-      : run_(run), get_(get), answer_(*get.ok()), missed_(missed),
-        promise_(*run.observed.puts[missed]->ok()) {}
+      : run_(run), get_(get), answer_(run.origin_of(*get.ok())), missed_(missed),
+        promise_(run.origin_of(*run.observed.puts[missed]->ok())) {}
 
   std::optional<likely_cause> explain() const {
     const auto source = run_.observed.put_of(get_.value);
@@ -59,12 +59,15 @@ class wrong_value {
   likely_cause word(rule symptom, std::string_view reason, std::vector<rule> suspects = {},
                     std::string_view remedy = {}) const {
     const auto value = quote_start(run_.observed.puts[missed_]->value);
+    auto evidence = quote_answer(
+        run_, get_, get_.is_comparison ? "answers a cas without it" : "answers a get without it");
+    evidence.insert(evidence.begin(), sending(promise_, "acknowledges the put of " + value));
+    const auto deed = get_.is_comparison ? "answered a cas without"
+                                         : fmt::format("returned {} instead of", quote_start(get_.value));
     return {{.broken = symptom,
              .replica = answer_.from,
-             .summary = fmt::format("{} returned {} instead of {}, {}.", to_string(answer_.from),
-                                    quote_start(get_.value), value, reason),
-             .evidence = {sending(promise_, "acknowledges the put of " + value),
-                          decision(answer_, "answers a get without it")},
+             .summary = fmt::format("{} {} {}, {}.", to_string(answer_.from), deed, value, reason),
+             .evidence = std::move(evidence),
              .key = get_.key,
              .remedy = remedy},
             std::move(suspects)};
@@ -84,12 +87,12 @@ class wrong_value {
     return heard.size() < run_.observed.majority();
   }
 
-  /// The last message that brought the put to the reader, from a peer or its client. Replies may echo it.
+  /// The last message that brought the put to the reader, from a peer or its client.
   const message* last_arrival_of(put_index put) const {
     const auto& request = run_.observed.puts[put]->attempts.back().request;
     const message* last = request.to == answer_.from ? &request : nullptr;
     for (const auto* item : run_.arrived_between(answer_.from, request.sent, answer_.sent))
-      if (item->body->carries(put) && (item->part == role::append || item->part == role::other))
+      if (run_.proposes(*item, put))
         last = item;
     return last;
   }
@@ -125,9 +128,10 @@ class wrong_value {
       return std::nullopt;
     if (auto cause = ok ? std::nullopt : explain_unelected_commit(source))
       return cause;
+    const auto* arrived = request.to == answer_.from ? &request : last_arrival_of(source);
+    const auto* leader = arrived ? run_.leadership_of(answer_.from, arrived->arrival) : nullptr;
     const bool is_inherited =
-        request.to != answer_.from ||
-        run_.leadership_of(request.to, request.arrival) != run_.leadership_of(answer_.from, answer_.sent);
+        (arrived != &request && !leader) || leader != run_.leadership_of(answer_.from, answer_.sent);
     auto cause =
         !ok && is_inherited
             ? word(rule::unanswered_put, "from a put that it had inherited, and that nobody ever answered")
@@ -190,8 +194,8 @@ class wrong_value {
             }))
       return false;
     return std::ranges::none_of(run_.observed.puts, [&](const operation* put) {
-      return put->ok() && put->ok()->from == answer_.from && put->ok()->serial >= promise_.serial &&
-             put->ok()->serial < answer_.serial;
+      const auto* ok = put->ok() ? &run_.origin_of(*put->ok()) : nullptr;
+      return ok && ok->from == answer_.from && ok->serial >= promise_.serial && ok->serial < answer_.serial;
     });
   }
 
@@ -206,7 +210,7 @@ class wrong_value {
 
   const checked_run& run_;
   const operation& get_;
-  const message& answer_;
+  const message& answer_; ///< as the leader has sent it, if it was relayed
   put_index missed_;
   const message& promise_; ///< the `ok` for the missed put
 };

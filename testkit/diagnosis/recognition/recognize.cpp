@@ -32,6 +32,7 @@ constexpr double min_repeating_term = 0.8;
 constexpr double min_following_request = 0.8; ///< of a type of reply
 constexpr double min_naming_candidate = 0.6;
 constexpr double min_telling_field = 0.8; ///< how much more often one of two kinds of reply has it
+constexpr double min_relayed = 0.5;       ///< of the messages of a type that show a put
 constexpr double max_unrequested_votes = 0.2;
 constexpr double max_votes_after_append = 0.7; ///< a winner's first append can overtake half of its votes
 constexpr std::size_t min_fruitless_terms = 3;
@@ -144,6 +145,38 @@ class recognizer {
     return found;
   }
 
+  // ---- relays: what passes between a client and the leader, through a follower
+
+  /// Whether most of the type's messages that show puts pass the test, with the newest of those.
+  bool
+  usually_shows(const std::string& type,
+                const std::function<bool(const transcript&, const message&, const operation&)>& test) const {
+    share result;
+    for (std::size_t run = 0; run < runs_.size(); ++run)
+      for (const auto* item : types_.at(type).by_run[run])
+        if (!item->body->puts.empty() && item->is_delivered())
+          result.add(test(*runs_[run], *item, *runs_[run]->puts[item->body->puts.back()]));
+    return result.value() > min_relayed;
+  }
+
+  /// The sender has the put from its client. A reply that echoes a put mostly comes from another replica.
+  bool relays_requests(const std::string& type) const {
+    return usually_shows(type, [](const transcript&, const message& item, const operation& put) {
+      return put.attempts.back().request.to == item.from;
+    });
+  }
+
+  /// The receiver at once answers a request that has the value.
+  bool relays_answers(const std::string& type) const {
+    return usually_shows(type, [](const transcript& run, const message& item, const operation& put) {
+      return std::ranges::any_of(run.operations, [&](const operation& request) {
+        const auto* ok = request.ok();
+        return ok && ok->from == item.to && ok->sent >= item.arrival &&
+               ok->sent <= item.arrival + prompt_reply && request.value == put.value;
+      });
+    });
+  }
+
   // ---- appends: what goes to all peers while puts succeed
 
   std::optional<std::string> main_append_type() const {
@@ -181,7 +214,7 @@ class recognizer {
     if (profile.fans_out())
       return name_has(type, {"append", "heart"}) || share_following(type, main_type) >= min_sent_by_leader;
     const bool has_term = !profile.counters.empty() && sounds_like_term(profile.counters.front());
-    return has_term && !profile.put_fields.empty() &&
+    return has_term && !profile.put_fields.empty() && !relays_answers(type) &&
            share_following(type, main_type) >= min_single_sent_by_leader;
   }
 
@@ -614,7 +647,7 @@ class recognizer {
     for (const auto& [type, profile] : types_) {
       const bool is_taken = shared_ && shared_->type == type ? shared_->name.empty() : has_role(type);
       share follows_append;
-      if (!is_taken && !profile.fans_out() && !is_client_type(type))
+      if (!is_taken && !profile.fans_out() && !is_client_type(type) && !relays_requests(type))
         for_each_reply(narrowed(type, role::append), [&](const message&, const raft_message* request) {
           follows_append.add(request && request->part == role::append);
         });

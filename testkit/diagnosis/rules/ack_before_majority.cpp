@@ -12,7 +12,7 @@ namespace {
 instance word_ack_before_majority(const raft_run& run, put_index put,
                                   const std::vector<replica_id>& holders) {
   const auto& request = *run.observed.puts[put];
-  const auto& ok = *request.ok();
+  const auto& ok = run.origin_of(*request.ok());
   finding found{rule::ack_before_majority,
                 ok.from,
                 fmt::format("{} acknowledged the put of {} when only {} of {} replicas can have had it: {}.",

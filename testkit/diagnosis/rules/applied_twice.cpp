@@ -20,9 +20,9 @@ struct repeated_put {
 };
 
 std::optional<repeated_put> find_repeated(const checked_run& run, const operation& get, put_index put) {
-  const auto term = get.ok()->sent < run.logs.valid_until
-                        ? run.tree.term_led_by(get.ok()->from, get.ok()->sent)
-                        : std::nullopt;
+  const auto& answer = run.origin_of(*get.ok());
+  const auto term =
+      answer.sent < run.logs.valid_until ? run.tree.term_led_by(answer.from, answer.sent) : std::nullopt;
   const auto copies = term ? run.tree.indexes_of(put, *term) : std::vector<std::int64_t>();
   const auto& request = *run.observed.puts[put];
   const auto missed = copies.size() > 1 && request.attempts.size() == 1
@@ -41,17 +41,19 @@ std::optional<repeated_put> find_repeated(const checked_run& run, const operatio
 
 instance word_applied_twice(const checked_run& run, const repeated_put& found) {
   const auto value = quote_start(found.get.value);
+  const auto reader = run.origin_of(*found.get.ok()).from;
   const auto& missed = *run.observed.puts[found.missed];
   return {
       {rule::applied_twice,
-       found.get.ok()->from,
+       reader,
        fmt::format(
            "{} applied the put of {} again after that of {}, although the client had sent it only once.",
-           to_string(found.get.ok()->from), value, quote_start(missed.value)),
+           to_string(reader), value, quote_start(missed.value)),
        {sending(*run.first_appends[found.put], "replicates " + value),
         sending(*missed.ok(), "acknowledges the later put"),
         decision(*found.copy.append, "replicates the first again, as " + run.tree.name_of(found.copy.entry)),
-        sending(*found.get.ok(), "answers a get with " + value)},
+        sending(*found.get.ok(), found.get.is_comparison ? "answers a cas without the later put"
+                                                         : "answers a get with " + value)},
        found.get.key}};
 }
 
@@ -62,10 +64,11 @@ check_result check_applied_twice(const checked_run& run) {
     if (item.part == role::other && item.is_delivered() && item.body->puts.size() == 1 &&
         run.leadership_of(item.to, item.arrival))
       result.is_exercised |= ++forwarded[{item.body->puts.front(), item.to}] > 1;
-  for (const auto& get : run.observed.operations)
+  for_each_request(run, [&](const operation& get) {
     if (const auto put = !get.is_put && get.ok() ? run.observed.put_of(get.value) : std::nullopt)
       if (const auto found = find_repeated(run, get, *put))
         result.instances.push_back(word_applied_twice(run, *found));
+  });
   return result;
 }
 

@@ -13,14 +13,35 @@ namespace {
 
 constexpr duration shortest_usual_timeout = std::chrono::milliseconds(150);
 
+/// The appends that have arrived, by receiver and term. A replica that campaigns at every message has too
+/// many other inputs to search them for each campaign.
+class append_index {
+ public:
+  explicit append_index(const raft_run& run) {
+    for (const auto replica : run.observed.replica_ids())
+      for (const auto* item : run.arrived_between(replica, {}, never))
+        if (item->part == role::append && item->term)
+          appends_[{replica, *item->term}].push_back(item);
+  }
+
+  raft_messages arrived_between(replica_id replica, std::int64_t term, instant from, instant until) const {
+    raft_messages found;
+    if (const auto all = appends_.find({replica, term}); all != appends_.end())
+      std::ranges::copy_if(all->second, std::back_inserter(found),
+                           [&](const auto* item) { return item->arrival >= from && item->arrival <= until; });
+    return found;
+  }
+
+ private:
+  std::map<std::pair<replica_id, std::int64_t>, raft_messages> appends_;
+};
+
 /// The appends of a leader that had reached a candidate in its previous term, if the last was recent.
-raft_messages ignored_appends(const checked_run& run, const raft_message& request, duration recently) {
-  const auto inputs = run.arrived_between(request.from, request.sent - run.known.timers.longest_timeout,
-                                          request.sent - run.reply_window());
-  raft_messages found;
-  std::ranges::copy_if(inputs, std::back_inserter(found), [&](const auto* item) {
-    return item->part == role::append && item->term == *request.term - 1;
-  });
+raft_messages ignored_appends(const checked_run& run, const append_index& index, const raft_message& request,
+                              duration recently) {
+  auto found =
+      index.arrived_between(request.from, *request.term - 1, request.sent - run.known.timers.longest_timeout,
+                            request.sent - run.reply_window());
   // An invitation, a granted pre-vote or a rival's request would be another reason to campaign.
   const auto may_invite = [](const auto* item) {
     return item->part == role::other || item->part == role::vote || item->is_campaign();
@@ -47,16 +68,16 @@ check_result check_leader_ignored(const checked_run& run) {
                            run.known.timers.election_timeout / 2);
   if (run.known.timers.need_messages) // both measures then include the wait for a message
     recently = std::min(recently, shortest_usual_timeout);
+  const append_index index(run);
   check_result result;
   bool is_repeated = false;
   for (const auto& [key, campaign] : run.candidacies) {
     if (!campaign.request)
       continue;
     const auto& request = *campaign.request;
-    result.is_exercised |= std::ranges::any_of(
-        run.arrived_between(request.from, request.sent, request.sent + run.known.timers.election_timeout),
-        [&](const auto* item) { return item->part == role::append && item->term == request.term; });
-    const auto appends = ignored_appends(run, request, recently);
+    const auto timeout = request.sent + run.known.timers.election_timeout;
+    result.is_exercised |= !index.arrived_between(request.from, campaign.term, request.sent, timeout).empty();
+    const auto appends = ignored_appends(run, index, request, recently);
     if (appends.empty())
       continue;
     const bool was_candidate = run.candidacies.contains({campaign.term - 1, campaign.replica});

@@ -23,8 +23,7 @@ definition needless_messages() {
            .name = "needless-messages",
            .kind = rule_kind::grade,
            .section = "5.3",
-           .remedy =
-               "Send heartbeats only after a pause, and batch requests. Batches can cost a tier for latency.",
+           .remedy = "Send heartbeats only after a pause, and repeat a message only after a timeout.",
            .demand =
                "Send a heartbeat only to a follower that has had no append for a while, repeat entries "
                "only after a timeout, and put all waiting entries into one append. Longer intervals save"

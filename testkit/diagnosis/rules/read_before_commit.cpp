@@ -42,7 +42,7 @@ bool was_told_of_commit(const raft_run& run, const candidacy& reader, const mess
 const possession* undecided(const raft_run& run, const candidacy& reader, put_index put, instant time) {
   const auto term = term_of_ok(run, put);
   const auto* held = term && *term < reader.term ? inherited(run, reader, put) : nullptr;
-  return held && !was_told_of_commit(run, reader, *run.observed.puts[put]->ok()) &&
+  return held && !was_told_of_commit(run, reader, run.origin_of(*run.observed.puts[put]->ok())) &&
                  !may_have_committed(run, reader, time)
              ? held
              : nullptr;

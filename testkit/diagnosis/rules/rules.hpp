@@ -19,7 +19,8 @@ struct checked_run : raft_run {
   /// All arguments must outlive the run.
   checked_run(const transcript& source, const protocol& roles, const course::scenario& config,
               const course::run_stats& counts)
-      : raft_run(source, roles), scenario(config), stats(counts), tree(*this), logs(*this, tree) {}
+      : raft_run(source, roles), scenario(config), stats(counts), tree(*this), logs(*this, tree),
+        wrong_comparison(find_wrong_comparison()) {}
 
   instant end() const { return {stats.elapsed}; }
 
@@ -27,6 +28,12 @@ struct checked_run : raft_run {
   const course::run_stats& stats;
   log_tree tree;
   log_bounds logs;
+  /// If the first wrong reply was to a cas, the get that would have seen the same. A failed comparison
+  /// hides the value: then it is that of a put that may have been repeated, or else empty.
+  std::optional<operation> wrong_comparison;
+
+ private:
+  std::optional<operation> find_wrong_comparison() const;
 };
 
 /// One case of a broken rule. The functions say which failures it explains, and may be empty.

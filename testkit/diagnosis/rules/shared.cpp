@@ -1,6 +1,7 @@
 #include "testkit/diagnosis/rules/shared.hpp"
 
 #include "protocol/quote.hpp"
+#include "testkit/diagnosis/grades.hpp"
 #include "testkit/diagnosis/statistics.hpp"
 
 namespace troupe::diagnosis::rules {
@@ -16,31 +17,100 @@ bool may_be_repeated(const raft_run& run, put_index put, instant until) {
   };
   const auto forwarded =
       std::ranges::count_if(run.sent_between(request.first_sent(), until), [&](const auto& item) {
-        return item.part == role::other && item.is_delivered() && item.body->carries(put) &&
-               item.body->type != "read_ok";
+        return item.part == role::other && item.is_delivered() && run.proposes(item, put);
       });
   return forwarded > (request.attempts.size() == 1 ? 1 : 0) ||
          std::any_of(request.attempts.begin(), request.attempts.end() - 1, was_kept);
 }
 
-/// What a message is for, and how to send fewer of its kind. Acknowledgements have no remedy of their own.
-std::pair<std::string, std::string_view> purpose_of(const raft_message& item, bool has_news) {
+/// The value of an earlier put that may have taken effect again behind `latest`; empty if there is none.
+std::string repeated_value(const checked_run& run, put_index latest, const message& answer) {
+  const auto term = run.tree.term_led_by(answer.from, answer.sent);
+  for (auto put = latest; put-- > 0;)
+    if (const auto& request = *run.observed.puts[put];
+        request.key == run.observed.puts[latest]->key && request.ok() &&
+        (may_be_repeated(run, put, answer.sent) || (term && run.tree.indexes_of(put, *term).size() > 1)))
+      return request.value;
+  return {};
+}
+
+/// What a message is for.
+struct message_purpose {
+  std::string name;
+  /// How to send fewer of its kind; empty for an acknowledgement. No remedy lets a request wait, because
+  /// those for latency would undo that.
+  std::string_view remedy;
+  bool serves_request = false;
+};
+
+/// What has made a leader send a message. A later one takes precedence.
+enum class occasion { none, answered_put, commit, get, waiting_put };
+
+/// Finds the occasion of each message, in the order of sending.
+class occasion_finder {
+ public:
+  explicit occasion_finder(const raft_run& run)
+      : run_(run.observed), was_sent_(run_.replicas, std::vector<bool>(run_.puts.size())) {
+    const auto has_heard_peer = [&](const message& ok, instant since) {
+      return !run.arrived_between(ok.from, since, ok.sent).empty();
+    };
+    for (const auto& request : run_.operations)
+      if (const auto* ok = request.ok(); ok && request.is_put)
+        commits_.emplace(ok->from, ok->sent);
+      else if (ok && has_heard_peer(*ok, request.attempts.back().request.arrival))
+        gets_.emplace(ok->from, request.attempts.back().request.arrival);
+  }
+
+  occasion next(const raft_message& item) {
+    auto found = follows(gets_, item)                                 ? occasion::get
+                 : follows(commits_, item) && item.body->puts.empty() ? occasion::commit
+                                                                      : occasion::none;
+    for (const auto put : item.body->puts) {
+      const auto* ok = run_.puts[put]->ok();
+      if (!was_sent_[item.to.value][put])
+        found = std::max(found, ok && ok->sent + at_once < item.sent ? occasion::answered_put
+                                                                     : occasion::waiting_put);
+      was_sent_[item.to.value][put] = true;
+    }
+    return found;
+  }
+
+ private:
+  using moments = std::set<std::pair<replica_id, instant>>;
+  static constexpr duration at_once = 1ms;
+
+  static bool follows(const moments& events, const raft_message& item) {
+    return events.lower_bound({item.from, item.sent - at_once}) != events.upper_bound({item.from, item.sent});
+  }
+
+  const transcript& run_;
+  std::vector<std::vector<bool>> was_sent_; ///< by receiver and put
+  moments gets_, commits_;
+};
+
+message_purpose purpose_of(const raft_message& item, occasion reason) {
+  constexpr std::string_view ask_fewer =
+      "Send a request's messages at once, but only to as many followers as make a majority; replace one that "
+      "does not reply. The others, however far behind, get the entries with their heartbeats, each by a "
+      "timer of its own.";
   if (item.outcome == "dead")
     return {"to dead replicas",
             "Send a peer that does not reply only one append in each heartbeat interval."};
+  if (reason == occasion::commit && (item.part == role::append || item.part == role::other))
+    return {"that follow a commit", ask_fewer, true};
   switch (item.part) {
   case role::append:
-    if (item.is_heartbeat)
-      return {"heartbeats", "Send heartbeats less often, and only after a pause. The election timeout must "
-                            "still span several."};
+    if (reason == occasion::waiting_put || reason == occasion::get)
+      return {reason == occasion::get ? "appends that follow a get" : "appends with new puts", ask_fewer,
+              true};
+    if (reason == occasion::answered_put || item.is_heartbeat)
+      return {item.is_heartbeat ? "heartbeats" : "appends with answered puts",
+              "Send heartbeats less often, and only to a follower that has had no append meanwhile. The "
+              "election timeout must still span several."};
     if (item.body->puts.empty())
-      return {"appends that show no put",
-              "Let several gets share one round of appends. Waiting for them can cost a tier for latency."};
-    if (has_news)
-      return {"appends with new puts",
-              "Batch several puts in one append. Waiting for them can cost a tier for latency."};
+      return {"appends that show no put", ask_fewer, true};
     return {"appends that repeat puts",
-            "Repeat entries only after a timeout or a refusal, and send all that a follower lacks at once."};
+            "Repeat entries only after a timeout or a refusal, and then as many as fit into a message."};
   case role::append_ack:
     return {"acknowledgements", ""};
   case role::append_refusal:
@@ -50,6 +120,14 @@ std::pair<std::string, std::string_view> purpose_of(const raft_message& item, bo
   default:
     return {"for elections", describe(rule::election_churn).remedy};
   }
+}
+
+/// Whether the run would earn full credit without most of that share of its messages.
+bool would_earn_credit(const checked_run& run, share wasted) {
+  constexpr double avoidable = 0.8;
+  return run.scenario.benchmarks &&
+         course::tier_of((1 - avoidable * wasted.value()) * static_cast<double>(run.stats.total_msgs),
+                         run.scenario.benchmarks->total_msgs) < first_bad_tier;
 }
 
 } // namespace
@@ -62,7 +140,7 @@ bool has_won(const raft_run& run, replica_id replica, std::int64_t term) {
 }
 
 std::optional<std::int64_t> term_of_ok(const raft_run& run, put_index put) {
-  const auto& ok = *run.observed.puts[put]->ok();
+  const auto& ok = run.origin_of(*run.observed.puts[put]->ok());
   const auto* leader = run.leadership_of(ok.from, ok.sent);
   return leader ? std::optional(leader->term) : std::nullopt;
 }
@@ -203,29 +281,73 @@ std::optional<put_index> missed_by(const raft_run& run, const operation& get) {
   return is_overwritten ? missed : std::nullopt;
 }
 
-std::vector<stale_answer> stale_answers(const raft_run& run) {
-  std::vector<stale_answer> found;
-  for (const auto& get : run.observed.operations) {
-    const auto missed = missed_by(run, get);
-    const auto* reader = missed ? answering_leader(run, get) : nullptr;
-    if (const auto* writer = reader ? answering_leader(run, *run.observed.puts[*missed]) : nullptr)
-      found.push_back({get, *missed, *reader, *writer});
+std::optional<operation> checked_run::find_wrong_comparison() const {
+  constexpr std::int64_t key_does_not_exist = 20; // Maelstrom's error code
+  const auto cas = std::ranges::find_if(observed.operations, [&](const operation& item) {
+    return stats.first_failure && item.attempts.back().mid == stats.first_failure->mid;
+  });
+  const auto request =
+      cas == observed.operations.end() ? message_body() : read_body(cas->attempts.back().request.bytes);
+  if (request.type != "cas")
+    return std::nullopt;
+  operation get{.key = cas->key, .value = "", .attempts = cas->attempts, .is_comparison = true};
+  get.attempts.back().result = attempt::answer::ok;
+  if (cas->ok()) {
+    get.value = request.text("from");
+  } else if (read_body(get.ok()->bytes).number("code") != key_does_not_exist) {
+    const auto latest = last_acknowledged(observed, cas->key, cas->first_sent());
+    if (!latest || observed.puts[*latest]->value != request.text("from"))
+      return std::nullopt;
+    get.value = repeated_value(*this, *latest, origin_of(*get.ok()));
   }
+  return get;
+}
+
+void for_each_request(const checked_run& run, const std::function<void(const operation&)>& visit) {
+  std::ranges::for_each(run.observed.operations, visit);
+  if (run.wrong_comparison)
+    visit(*run.wrong_comparison);
+}
+
+const candidacy* deciding_leader(const raft_run& run, const operation& request) {
+  const auto* origin = request.ok() ? &run.origin_of(*request.ok()) : nullptr;
+  return origin == request.ok() ? answering_leader(run, request)
+                                : run.leadership_of(origin->from, origin->sent);
+}
+
+std::vector<evidence_item> quote_answer(const raft_run& run, const operation& request, std::string remark) {
+  const auto& origin = run.origin_of(*request.ok());
+  std::vector evidence{decision(origin, std::move(remark))};
+  if (&origin != request.ok())
+    evidence.push_back(sending(*request.ok(), "passes that answer on"));
+  return evidence;
+}
+
+std::vector<stale_answer> stale_answers(const checked_run& run) {
+  std::vector<stale_answer> found;
+  for_each_request(run, [&](const operation& get) {
+    const auto missed = missed_by(run, get);
+    const auto* reader = missed ? deciding_leader(run, get) : nullptr;
+    if (const auto* writer = reader ? deciding_leader(run, *run.observed.puts[*missed]) : nullptr)
+      found.push_back({get, *missed, *reader, *writer});
+  });
   return found;
 }
 
 finding word_stale(const raft_run& run, rule broken, const stale_answer& stale, const std::string& reason) {
   const auto& put = *run.observed.puts[stale.missed];
-  return {broken,
-          stale.reader.replica,
-          fmt::format("{}, as the leader of term {}, answered a get with {} instead of {}, {}.",
-                      to_string(stale.reader.replica), stale.reader.term, quote_start(stale.get.value),
-                      quote_start(put.value), reason),
-          {sending(*put.ok(), fmt::format("acknowledges the put of {} in term {}", quote_start(put.value),
-                                          stale.writer.term)),
-           arrival(stale.get.attempts.back().request, "is asked for that key"),
-           decision(*stale.get.ok(), "answers without that put")},
-          put.key};
+  auto evidence = quote_answer(run, stale.get, "answers without that put");
+  evidence.insert(evidence.begin(),
+                  {sending(run.origin_of(*put.ok()), fmt::format("acknowledges the put of {} in term {}",
+                                                                 quote_start(put.value), stale.writer.term)),
+                   arrival(stale.get.attempts.back().request, "is asked for that key")});
+  const auto answer = stale.get.is_comparison
+                          ? "a cas without"
+                          : fmt::format("a get with {} instead of", quote_start(stale.get.value));
+  return {broken, stale.reader.replica,
+          fmt::format("{}, as the leader of term {}, answered {} {}, {}.", to_string(stale.reader.replica),
+                      stale.reader.term, answer, quote_start(put.value), reason),
+          std::move(evidence), put.key};
 }
 
 bool any_get(const raft_run& run, const std::function<bool(const message&, put_index)>& test) {
@@ -297,24 +419,25 @@ bool answers_nothing(const raft_run& run) {
   });
 }
 
-finding break_down_messages(const raft_run& run) {
+finding break_down_messages(const checked_run& run) {
   tally<std::string_view> remedies{{describe(rule::needless_messages).remedy, 0}};
+  auto remedies_for_waste = remedies; // these are easier to follow
+  std::size_t requests = 0;           // all messages but acknowledgements
   tally<std::string> counts;
   std::map<std::string, const raft_message*> examples;
-  std::vector<std::vector<bool>> was_sent(run.observed.replicas, std::vector<bool>(run.observed.puts.size()));
+  occasion_finder occasions(run);
   for (const auto& item : run.messages) {
-    bool has_news = false;
-    for (const auto put : item.body->puts) {
-      has_news = has_news || !was_sent[item.to.value][put];
-      was_sent[item.to.value][put] = true;
-    }
-    const auto [purpose, remedy] = purpose_of(item, has_news);
-    if (!remedy.empty())
+    const auto [purpose, remedy, serves_request] = purpose_of(item, occasions.next(item));
+    if (!remedy.empty()) {
       ++remedies[remedy];
+      remedies_for_waste[remedy] += serves_request ? 0 : 1;
+      ++requests;
+    }
     ++counts[purpose];
     examples.emplace(purpose, &item);
   }
   const auto usual = *most_frequent(counts);
+  const auto easiest = *most_frequent(remedies_for_waste);
   return {rule::needless_messages,
           no_replica,
           fmt::format("The {} messages for {} include {}.", run.messages.size(),
@@ -322,7 +445,8 @@ finding break_down_messages(const raft_run& run) {
           {sending(*examples[usual], fmt::format("sends the first of {} {}", counts[usual], usual))},
           "",
           1,
-          *most_frequent(remedies)};
+          would_earn_credit(run, {remedies_for_waste[easiest], requests}) ? easiest
+                                                                          : *most_frequent(remedies)};
 }
 
 } // namespace troupe::diagnosis::rules

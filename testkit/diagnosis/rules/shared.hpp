@@ -46,6 +46,13 @@ std::optional<put_index> last_acknowledged(const transcript& run, const std::str
 /// The leader that has answered a request from its own state, or null. A replica that has exchanged messages
 /// of an unknown role meanwhile may only have passed on another's answer.
 const candidacy* answering_leader(const raft_run& run, const operation& request);
+/// Likewise, but also through a follower that relays. That is inferred, so it may only tell whose fault an
+/// answer is that is known to be wrong.
+const candidacy* deciding_leader(const raft_run& run, const operation& request);
+/// Visits the clients' operations, and then checked_run::wrong_comparison.
+void for_each_request(const checked_run& run, const std::function<void(const operation&)>& visit);
+/// The message that decides the request's `ok`, and then the `ok` itself if it is another one.
+std::vector<evidence_item> quote_answer(const raft_run& run, const operation& request, std::string remark);
 /// The acknowledged put that an answered get misses, although no order of the requests allows that.
 std::optional<put_index> missed_by(const raft_run& run, const operation& get);
 
@@ -57,7 +64,7 @@ struct stale_answer {
   const candidacy& writer;
 };
 
-std::vector<stale_answer> stale_answers(const raft_run& run);
+std::vector<stale_answer> stale_answers(const checked_run& run);
 /// @param reason  a clause that completes the first sentence
 finding word_stale(const raft_run& run, rule broken, const stale_answer& stale, const std::string& reason);
 /// Whether the test passes for the first attempt of any delivered get, and the last acknowledged put of its
@@ -84,6 +91,6 @@ check_result report_loops(rule broken, const retry_loops& loops, std::string sum
 /// Whether no replica shows that it has read a message: none replies to anybody, or adopts a term.
 bool answers_nothing(const raft_run& run);
 /// Says what the messages between the replicas are for. Precondition: there are some.
-finding break_down_messages(const raft_run& run);
+finding break_down_messages(const checked_run& run);
 
 } // namespace troupe::diagnosis::rules

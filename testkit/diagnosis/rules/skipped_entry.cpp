@@ -12,7 +12,7 @@ namespace {
 
 /// Whether enough peers have been heard between the put's first append and its answer.
 bool may_have_been_confirmed(const raft_run& run, put_index put) {
-  const auto& ok = *run.observed.puts[put]->ok();
+  const auto& ok = run.origin_of(*run.observed.puts[put]->ok());
   const auto* append = run.first_appends[put];
   std::set<replica_id> heard{ok.from};
   for (const auto* item : run.arrived_between(
@@ -24,7 +24,7 @@ bool may_have_been_confirmed(const raft_run& run, put_index put) {
 /// The answer with which the leader has shown, before that time, that it has applied the put. Null otherwise.
 const message* proof_of_applying(const checked_run& run, const candidacy& reader, put_index put,
                                  instant time) {
-  if (answering_leader(run, *run.observed.puts[put]) == &reader) // an answer before the commit is another bug
+  if (deciding_leader(run, *run.observed.puts[put]) == &reader) // an answer before the commit is another bug
     return run.who_may_have(put, run.observed.puts[put]->ok()->sent).size() >= run.observed.majority() &&
                    may_have_been_confirmed(run, put)
                ? run.observed.puts[put]->ok()
@@ -37,9 +37,9 @@ const message* proof_of_applying(const checked_run& run, const candidacy& reader
       run.logs.may_have_rival(reader.replica, run.tree.entry_at(reader.term, indexes.front()), time))
     return nullptr;
   for (const auto* later : std::span(run.observed.puts).subspan(put))
-    if (later->first_sent() > reader.leads_from() && answering_leader(run, *later) == &reader &&
+    if (later->first_sent() > reader.leads_from() && deciding_leader(run, *later) == &reader &&
         later->ok()->sent < time)
-      return later->ok();
+      return &run.origin_of(*later->ok());
   return nullptr;
 }
 
@@ -64,7 +64,8 @@ instance word_skipped_entry(const checked_run& run, const stale_answer& stale, c
   auto found = word_stale(run, rule::skipped_entry, stale,
                           is_own ? "which it had acknowledged itself"
                                  : "although it had stored that put, and acknowledged a later one");
-  found.evidence.back().shows_code = false;
+  for (auto& item : found.evidence)
+    item.shows_code = false;
   if (is_own) {
     found.evidence.front().shows_code = true;
   } else {
