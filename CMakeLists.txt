@@ -1,9 +1,17 @@
 cmake_minimum_required(VERSION 3.22)
+if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+  set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG" CACHE STRING "Flags of the C++ compiler for Release builds")
+endif()
 project(troupe VERSION 0.8.0 LANGUAGES CXX
         DESCRIPTION "A Raft-replicated key-value store built on CAF actors")
 set(troupe_version ${PROJECT_VERSION}-dev) # what the programs report; a release has no suffix
 
-option(TROUPE_BUILD_SERVER "Build server/ (needs Lua, OpenSSL, LibLZF, jemalloc and spdlog)" ON)
+set(troupe_container_hint "The replica and its tools also run in a container: see docs/container.md.")
+if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux)
+  message(FATAL_ERROR "Troupe needs Linux, but this is ${CMAKE_SYSTEM_NAME}. ${troupe_container_hint}")
+endif()
+
+option(TROUPE_BUILD_SERVER "Build server/ (needs Lua, OpenSSL, LibLZF, jemalloc and spdlog)" ${PROJECT_IS_TOP_LEVEL})
 option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(TROUPE_FAST_REBUILDS "Use precompiled headers, and a faster linker if one is installed" OFF)
 option(TROUPE_WERROR "Treat warnings as errors" OFF)
@@ -16,10 +24,25 @@ if(NOT EXISTS ${PROJECT_SOURCE_DIR}/server)
   set(TROUPE_BUILD_SERVER OFF)
 endif()
 
+if(PROJECT_IS_TOP_LEVEL)
+  set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+  if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+    set_property(CACHE CMAKE_BUILD_TYPE PROPERTY VALUE Release)
+  endif()
+else()
+  set_directory_properties(PROPERTIES EXCLUDE_FROM_ALL ON) # the other project builds only what it links
+endif()
+# Many files in one unit compile several times faster from scratch, but slower after an edit.
+if(NOT DEFINED CMAKE_UNITY_BUILD AND NOT (PROJECT_IS_TOP_LEVEL AND CMAKE_BUILD_TYPE STREQUAL Debug))
+  set(CMAKE_UNITY_BUILD ON)
+endif()
+if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 40)
+endif()
+
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON) # installed programs find a CAF outside the system's directories
 # Link only the shared libraries in use: troupe-replica starts faster without the TLS libraries.
@@ -27,7 +50,7 @@ add_link_options(LINKER:--as-needed)
 # Drop unused code. Better locality reduces the latency of a request that arrives when caches are cold.
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(LINKER:--gc-sections)
-list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/scripts/cmake)
+list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/scripts/cmake)
 
 include(GNUInstallDirs)
 include(scripts/cmake/options.cmake)
@@ -52,7 +75,9 @@ if(TROUPE_BUILD_SERVER)
   add_subdirectory(server)
 endif()
 
-include(scripts/cmake/install.cmake)
-if(PROJECT_IS_TOP_LEVEL AND TROUPE_BUILD_SERVER)
-  add_subdirectory(scripts/packaging)
+if(PROJECT_IS_TOP_LEVEL)
+  include(scripts/cmake/install.cmake)
+  if(TROUPE_BUILD_SERVER)
+    add_subdirectory(scripts/packaging)
+  endif()
 endif()

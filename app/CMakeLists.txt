@@ -1,6 +1,6 @@
 # The executables.
 # Optimized less than the libraries, which contain the hot paths: here, compile time dominates.
-add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+add_compile_options(${troupe_little_optimization})
 configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @ONLY)
 
 troupe_library(troupe_command_line PRECOMPILE cli

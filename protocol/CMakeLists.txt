@@ -32,8 +32,8 @@ troupe_library(troupe_protocol INSTALL
     random_source.cpp
     state_checksum.cpp
     raft/membership_planner.cpp
-  PUBLIC fmt::fmt
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash>)
+  PUBLIC fmt::fmt troupe_boost
+  PRIVATE troupe_xxhash)
 
 # Raft's safety properties across nodes, which only simulations check.
 troupe_library(troupe_raft_invariants INSTALL

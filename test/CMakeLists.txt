@@ -70,7 +70,7 @@ enable_language(C)
 set(CMAKE_PCH_EXTENSION ${pch_extension})
 find_package(Threads REQUIRED)
 add_executable(c_probe app/replicas/probe.c)
-target_compile_options(c_probe PRIVATE -O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+target_compile_options(c_probe PRIVATE -O2 -Wp,-U_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=2)
 target_link_libraries(c_probe PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
 add_library(held_clock MODULE support/held_clock.c)
 add_library(slow_disk MODULE support/slow_disk.c) # for scripts/stress and the server's harness
@@ -124,15 +124,21 @@ endif()
 if(TROUPE_SANITIZE)
   set(package_flags "-fsanitize=${TROUPE_SANITIZE}")
 endif()
-add_test(NAME "another project can link the installed library"
-  COMMAND ${CMAKE_COMMAND} -DBUILD=${PROJECT_BINARY_DIR} -DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/package
-          -DWORK=${CMAKE_CURRENT_BINARY_DIR}/package -DCOMPILER=${CMAKE_CXX_COMPILER} "-DFLAGS=${package_flags}"
-          -DHAS_SERVER=${TROUPE_BUILD_SERVER}
-          -P ${CMAKE_CURRENT_SOURCE_DIR}/package/check.cmake)
-add_test(NAME "an unsupported CAF version is rejected when configuring"
-  COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/unsupported_caf
-          -DCOMPILER=${CMAKE_CXX_COMPILER} -P ${CMAKE_CURRENT_SOURCE_DIR}/package/unsupported_caf.cmake)
-add_test(NAME "a build without the server does not need its dependencies"
-  COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/without_server
-          -DCOMPILER=${CMAKE_CXX_COMPILER} -P ${CMAKE_CURRENT_SOURCE_DIR}/package/without_server.cmake)
+# troupe_test_cmake(<name> <script> <option>...): runs package/<script>.cmake, which finds what this build has found.
+function(troupe_test_cmake name script)
+  string(JOIN : prefixes ${CMAKE_PREFIX_PATH} $ENV{CMAKE_PREFIX_PATH} ${CAF_ROOT})
+  add_test(NAME ${name}
+    COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/${script} ${ARGN}
+            -DCOMPILER=${CMAKE_CXX_COMPILER} -P ${CMAKE_CURRENT_SOURCE_DIR}/package/${script}.cmake)
+  set_property(TEST ${name} PROPERTY ENVIRONMENT CMAKE_PREFIX_PATH=${prefixes} CMAKE_GENERATOR=${CMAKE_GENERATOR})
+endfunction()
+troupe_test_cmake("another project can link the installed library" check
+  -DBUILD=${PROJECT_BINARY_DIR} "-DFLAGS=${package_flags}" -DHAS_SERVER=${TROUPE_BUILD_SERVER})
+troupe_test_cmake("an unsupported CAF version is rejected when configuring" unsupported_caf)
+troupe_test_cmake("one error lists all that a build lacks" requirements)
+find_program(TROUPE_NINJA ninja) # it lists a build's commands without running them
+if(TROUPE_NINJA)
+  troupe_test_cmake("a build without the server does not need its dependencies" without_server)
+  troupe_test_cmake("a project that fetches Troupe builds only what it links" fetched)
+endif()
 add_test(NAME "the scripts reach CMake without dpkg" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/without_dpkg.sh)

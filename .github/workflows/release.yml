@@ -1,4 +1,5 @@
-# Builds the tarballs for a tag such as v1.2.3, and attaches them to its release, with their checksums.
+# Builds the tarballs for a tag such as v1.2.3, and attaches them to its release, with their checksums. Then
+# publishes the image of the replica's tools.
 name: release
 on:
   push: {tags: ["v*"]}
@@ -29,3 +30,28 @@ jobs:
       - run: sha256sum "troupe-${TAG#v}"-linux-{x86_64,aarch64}.tar.gz >SHA256SUMS
       - run: gh release view "$TAG" || gh release create "$TAG" --verify-tag --notes "See CHANGELOG.md."
       - run: gh release upload "$TAG" --clobber troupe-*.tar.gz SHA256SUMS
+  images:
+    needs: publish
+    strategy:
+      matrix: {runner: [ubuntu-24.04, ubuntu-24.04-arm]}
+    runs-on: ${{ matrix.runner }}
+    permissions: {contents: read, packages: write}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: docker/login-action@v3
+        with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
+      - run: .ci/container docker
+      - run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}-tools:${GITHUB_REF_NAME#v}-$(uname -m)
+          docker tag troupe-tools "$image"
+          docker push "$image"
+  manifest:
+    needs: images
+    runs-on: ubuntu-latest
+    permissions: {packages: write}
+    steps:
+      - uses: docker/login-action@v3
+        with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
+      - run: |
+          name=ghcr.io/${GITHUB_REPOSITORY,,}-tools version=${GITHUB_REF_NAME#v}
+          docker buildx imagetools create --tag "$name:$version" --tag "$name:latest" "$name:$version"-{x86_64,aarch64}

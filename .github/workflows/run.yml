@@ -23,7 +23,7 @@ jobs:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates ccache git
       - if: inputs.compiler == 'clang++'
         run: apt-get install -y -qq clang
-      - if: contains(inputs.command, '--marked') # for Valkey
+      - if: contains(inputs.command, '--marked') || contains(inputs.command, 'other-toolchain') # for conda-forge
         uses: mamba-org/setup-micromamba@v2
       - uses: actions/checkout@v4
         with: {fetch-depth: 100} # scripts/lint --recent needs the recent history

@@ -11,6 +11,7 @@ jobs:
       matrix:
         command:
           - .ci/without-server
+          - .ci/other-toolchain
           - scripts/test asan
           - scripts/test tsan
           - scripts/stress
@@ -40,6 +41,13 @@ jobs:
           - scripts/package --arm64 --try
     uses: ./.github/workflows/run.yml
     with: {command: "${{ matrix.command }}"}
+  container:
+    strategy:
+      matrix: {runner: [ubuntu-24.04, ubuntu-24.04-arm]}
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/container docker
   languages: # Debian 12's Go is too old
     uses: ./.github/workflows/run.yml
     with: {command: scripts/replay-languages, debian: "13"}

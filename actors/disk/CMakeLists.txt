@@ -11,4 +11,4 @@ troupe_library(troupe_disk INSTALL
     segment_index.cpp
     snapshot_file.cpp
   PUBLIC troupe_protocol troupe_trace_recorder
-  PRIVATE ${ISAL_LIBRARY} ${ZSTD_LIBRARY})
+  PRIVATE troupe_isal troupe_zstd)

@@ -1,6 +1,7 @@
 troupe_library(troupe_json_writer INSTALL
   SOURCES writer.cpp
-  PUBLIC troupe_protocol)
+  PUBLIC troupe_protocol
+  PRIVATE troupe_rapidjson)
 
 # The JSON codec for the course protocol. No sockets.
 troupe_library(troupe_json INSTALL
@@ -15,4 +16,4 @@ troupe_library(troupe_json INSTALL
     size.cpp
     value_reader.cpp
   PUBLIC troupe_json_writer
-  PRIVATE $<BUILD_INTERFACE:troupe_rapidjson>)
+  PRIVATE troupe_rapidjson)

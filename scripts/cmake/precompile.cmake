@@ -4,7 +4,8 @@
 # A compiler accepts a precompiled header only if it was built with the same options. That includes the optimization
 # level, because GCC derives machine options from it. So each header exists once per level, in targets that otherwise
 # have only the options that all targets have.
-if(TROUPE_FAST_REBUILDS OR (CMAKE_UNITY_BUILD AND CMAKE_BUILD_TYPE MATCHES "^Rel"))
+if(TROUPE_FAST_REBUILDS OR (CMAKE_UNITY_BUILD AND (CMAKE_BUILD_TYPE MATCHES "^Rel" OR NOT PROJECT_IS_TOP_LEVEL)
+                            AND NOT CMAKE_CONFIGURATION_TYPES))
   set(troupe_precompiled_headers ON)
 endif()
 
@@ -31,14 +32,14 @@ endfunction()
 # troupe_reuse_precompiled(<target> <headers>): uses the variant of the headers for the target's optimization level.
 function(troupe_reuse_precompiled target headers)
   get_target_property(options ${target} COMPILE_OPTIONS)
-  # Generator expressions choose -O1 only for Release, and -O0 only for RelWithDebInfo.
+  # Generator expressions choose -O1 only for Release, and -O0 only for the other types.
   if(CMAKE_BUILD_TYPE STREQUAL Release)
     if("-O0" IN_LIST options)
       string(APPEND headers -O0)
     elseif(options MATCHES "-O1")
       string(APPEND headers -O1)
     endif()
-  elseif(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND options MATCHES "-O0")
+  elseif(NOT CMAKE_BUILD_TYPE STREQUAL Debug AND options MATCHES "-O0")
     string(APPEND headers -O0)
   endif()
   target_precompile_headers(${target} REUSE_FROM ${headers})

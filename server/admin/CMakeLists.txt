@@ -1,5 +1,5 @@
 # troupe-admin. Optimized less than the libraries, which contain the hot paths: here, compile time dominates.
-add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+add_compile_options(${troupe_little_optimization})
 
 add_executable(troupe-admin
   admin_client.cpp

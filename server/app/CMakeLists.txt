@@ -1,5 +1,5 @@
 # troupe-server. Optimized less than the libraries, which contain the hot paths: here, compile time dominates.
-add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+add_compile_options(${troupe_little_optimization})
 
 # A separate target, because a test reads made-up control groups with it.
 troupe_library(troupe_resources
@@ -11,7 +11,7 @@ if(TROUPE_SANITIZE) # sanitizers replace the allocator
   target_link_libraries(troupe_resources PRIVATE troupe_counted_heap)
 else()
   # Memory is often freed by another thread. With jemalloc, a SET uses a third less CPU than with glibc's malloc.
-  target_link_libraries(troupe_resources PUBLIC ${JEMALLOC_LIBRARY})
+  target_link_libraries(troupe_resources PUBLIC troupe_jemalloc)
   target_compile_definitions(troupe_resources PRIVATE TROUPE_HAS_JEMALLOC)
 endif()
 

@@ -1,5 +1,5 @@
 # What troupe-server and troupe-admin both need. Optimized less than the libraries: here, compile time dominates.
-add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+add_compile_options(${troupe_little_optimization})
 
 # A separate target, because spdlog's compile definitions do not match the precompiled header.
 troupe_library(troupe_server_logging
@@ -16,5 +16,5 @@ troupe_library(troupe_server_common PRECOMPILE cli
   SOURCES option_advice.cpp passwords.cpp process.cpp reference_page.cpp tls.cpp
   PUBLIC troupe_command_line troupe_crash_report OpenSSL::SSL)
 if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
-  target_link_libraries(troupe_server_common PUBLIC ${JEMALLOC_LIBRARY})
+  target_link_libraries(troupe_server_common PUBLIC troupe_jemalloc)
 endif()

@@ -8,4 +8,4 @@ troupe_library(troupe_peer PRECOMPILE caf
 troupe_library(troupe_frames INSTALL
   SOURCES frames.cpp
   PUBLIC troupe_cluster
-  PRIVATE ${ZSTD_LIBRARY})
+  PRIVATE troupe_zstd)

@@ -98,7 +98,7 @@ constexpr parameter_type choice(std::string_view names) {
                 return;
               }
             throw invalid_value(fmt::format("argument(s) must be one of the following: {}",
-                                            fmt::join({to_string(choices)...}, ", ")));
+                                            fmt::join(std::array{to_string(choices)...}, ", ")));
           }};
 }
 

@@ -123,9 +123,7 @@ troupe_library(troupe_store INSTALL
     types/stream_entries.cpp
     types/stream_id.cpp
   PUBLIC troupe_cluster
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> ${ISAL_LIBRARY} ${LZF_LIBRARY} ${LUA_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
-target_include_directories(troupe_store SYSTEM
-  PRIVATE ${ISAL_INCLUDE_DIR} ${LZF_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
+  PRIVATE troupe_xxhash troupe_isal troupe_liblzf troupe_lua OpenSSL::Crypto)
 
 # Reads whole RDB files, for imports. A server reads only the values of RESTORE.
 troupe_library(troupe_rdb_reader

@@ -1,5 +1,5 @@
 # troupe-server-tools; see main.cpp.
-add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+add_compile_options(${troupe_little_optimization})
 
 # Checks that a live cluster preserves acknowledged writes under faults.
 troupe_library(troupe_live

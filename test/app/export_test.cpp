@@ -169,9 +169,9 @@ TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
     CHECK(std::count(full.err.begin(), full.err.end(), '\n') == 1);
   }
   for (const std::string args :
-       {TROUPE_TRACE " html a.jsonl -o b", TROUPE_TRACE " export a.jsonl --to perfetto -o b",
-        TROUPE_SIM " simple-1 --trace b", TROUPE_SIM " simple-1 --json b",
-        TROUPE_SIM " chaos --runs 1 --seed 1 --history b"}) {
+       {"'" TROUPE_TRACE "' html a.jsonl -o b", "'" TROUPE_TRACE "' export a.jsonl --to perfetto -o b",
+        "'" TROUPE_SIM "' simple-1 --trace b", "'" TROUPE_SIM "' simple-1 --json b",
+        "'" TROUPE_SIM "' chaos --runs 1 --seed 1 --history b"}) {
     CAPTURE(args);
     const auto limited = run_process(dir, {"/bin/sh", "-c", "ulimit -f 1; exec " + args});
     CHECK(limited.status == 2);

@@ -205,9 +205,9 @@ TEST_CASE_FIXTURE(fixture, "a print with a time stamp does not change the run of
 }
 
 TEST_CASE_FIXTURE(fixture, "on virtual time, a line that C prints is reported at once") {
-  const probe_cluster cluster(
-      guard,
-      {.program = script(fmt::format("sleep 1 | {} & sleep 0.5; exec {} \"$@\"", C_PROBE, python_probe))});
+  const probe_cluster cluster(guard,
+                              {.program = script(fmt::format("sleep 1 | '{}' & sleep 0.5; exec '{}' \"$@\"",
+                                                             C_PROBE, python_probe))});
   CHECK(cluster.output == "{hello}\n");
 }
 
@@ -324,12 +324,12 @@ TEST_CASE_FIXTURE(fixture, "a program that bypasses the preloaded library needs 
   CHECK(refusal({.program = script(go + "; exit")}) == refusal({.program = go}));
   CHECK(contains(refusal({.program = script(write_program(dir, "static", elf))}),
                  "static is linked statically"));
-  CHECK(contains(refusal({.program = script("unset LD_PRELOAD; " + python_probe)}), "LD_PRELOAD"));
+  CHECK(contains(refusal({.program = script("unset LD_PRELOAD; '" + python_probe + "'")}), "LD_PRELOAD"));
 }
 
 TEST_CASE_FIXTURE(fixture, "a static program runs on virtual time if it only reads files and prints") {
   const auto after = [&](const std::string& command) {
-    return refusal({.program = script(command + " && exec " + python_probe + R"( "$@")")});
+    return refusal({.program = script(command + " && exec '" + python_probe + R"(' "$@")")});
   };
   CHECK(after("env -i /sbin/ldconfig -p | grep -q libc.so") == "answered pong");
   CHECK(contains(after("/sbin/ldconfig -X -C " + dir.path() + "/cache"), "import uuid"));

@@ -359,7 +359,7 @@ TEST_CASE("out-of-memory errors on any thread and thread creation failures are r
     REQUIRE(kilobytes < 1'000'000);
     const auto run = run_process(dir, {"/bin/sh", "-c",
                                        "ulimit -v " + std::to_string(kilobytes) +
-                                           "; exec " TROUPE_SIM " simple-1 --seed 1 --trace t.jsonl"});
+                                           "; exec '" TROUPE_SIM "' simple-1 --seed 1 --trace t.jsonl"});
     if (run.status == 127) // the dynamic loader failed
       continue;
     constexpr int stack_allocation_failed = 1'000 + SIGSEGV; // the program cannot handle this
@@ -392,7 +392,7 @@ TEST_CASE("a second signal aborts a virtual run, and ignored signals stay ignore
   CHECK(sim.wait() == 130);
   const auto hung_up = run_process(
       dir, {"/bin/sh", "-c",
-            "trap '' HUP; " TROUPE_SIM " chaos --runs 100 --seed 1 --verbose 2>events & n=0; "
+            "trap '' HUP; '" TROUPE_SIM "' chaos --runs 100 --seed 1 --verbose 2>events & n=0; "
             "until [ -s events ] || [ $((n += 1)) -gt 300 ]; do sleep 0.1; done; kill -HUP $!; wait $!"});
   CHECK(hung_up.status == 0);
 }
@@ -406,7 +406,7 @@ TEST_CASE("file descriptor exhaustion is reported") {
     REQUIRE(descriptors < 200);
     const auto run = run_process(dir, {"/bin/sh", "-c",
                                        "ulimit -n " + std::to_string(descriptors) +
-                                           "; exec " TROUPE_SIM " --real --durable short.json"});
+                                           "; exec '" TROUPE_SIM "' --real --durable short.json"});
     CAPTURE(descriptors);
     CAPTURE(run.err);
     status = run.status;

@@ -428,10 +428,10 @@ TEST_CASE("trace: show --follow prints new records until the end record") {
 
 TEST_CASE("trace: show --follow exits when its output pipe closes, even on an idle file") {
   const temp_directory dir;
-  REQUIRE(
-      run_process(dir, {"/bin/sh", "-c", TROUPE_SIM " simple-1 --seed 7 --trace a && head -n 2 a > growing"})
-          .status == 0);
-  process pipeline({"/bin/sh", "-c", TROUPE_TRACE " show --follow growing | head -n 1"}, dir.path());
+  REQUIRE(run_process(
+              dir, {"/bin/sh", "-c", "'" TROUPE_SIM "' simple-1 --seed 7 --trace a && head -n 2 a > growing"})
+              .status == 0);
+  process pipeline({"/bin/sh", "-c", "'" TROUPE_TRACE "' show --follow growing | head -n 1"}, dir.path());
   const bool exited = eventually([&] { return pipeline.has_exited(); });
   CHECK(exited);
   if (!exited) // an invalid line makes it exit
@@ -447,11 +447,11 @@ TEST_CASE("trace: closed standard descriptors do not corrupt the trace file") {
         dir, {"/bin/sh", "-c",
               // Avoid timeout(1): it also sends SIGCONT, which cancels the stop that
               // LeakSanitizer waits for at exit.
-              "rm -f t; " TROUPE_REPLICA " --trace t --data d 9 0000 0001 " + closed +
+              "rm -f t; '" TROUPE_REPLICA "' --trace t --data d 9 0000 0001 " + closed +
                   // The trace starts before the replica catches SIGTERM, which is bit 0x4000.
                   " & n=0; until { [ -s t ] && grep -q '^SigCgt.*[4-7c-f]...$' /proc/$!/status; } || "
                   "[ $((n += 1)) -gt 300 ]; do sleep 0.1; done; "
-                  "kill -TERM $!; wait $! && " TROUPE_TRACE " stats t"});
+                  "kill -TERM $!; wait $! && '" TROUPE_TRACE "' stats t"});
     CHECK(result.status == 0);
     CHECK(result.err.empty());
   }

@@ -12,6 +12,7 @@
 #include <chrono>
 #include <filesystem>
 #include <fmt/format.h>
+#include <fstream>
 #include <memory>
 #include <thread>
 #include <unistd.h>
@@ -59,6 +60,17 @@ void run_puts(trace::recorder* recorder) {
   cluster.elect();
   for (int i = 0; i < 1'000; ++i)
     cluster.put(fmt::format("k{}", i % 8), "a value of thirty-two characters");
+}
+
+/// The number of actor messages that the work sends.
+template <class Work>
+std::size_t count_messages(Work&& work) {
+  measure_virtual(2, work);
+  std::ifstream file(scratch_file());
+  std::size_t count = 0;
+  for (std::string line; std::getline(file, line);)
+    count += line.starts_with(R"({"event":"message")") ? 1 : 0;
+  return count;
 }
 
 // ---- single-replica clusters in child processes
@@ -128,6 +140,15 @@ struct row {
   std::string name;
   std::vector<double> seconds[mode_count]{};
 
+  void print_cost_per_message(std::size_t messages) const {
+    const auto microseconds = [&](int mode) {
+      return 1e6 * percentile(seconds[mode], 0) / static_cast<double>(messages);
+    };
+    fmt::print(
+        "{}: {} messages at {:.2f} us each; tracing adds {:.2f} us in memory, or {:.2f} us to a file\n", name,
+        messages, microseconds(0), microseconds(1) - microseconds(0), microseconds(2) - microseconds(0));
+  }
+
   void print() const {
     for (int mode = 0; mode < mode_count; ++mode) {
       std::vector<double> ratios;
@@ -178,7 +199,6 @@ void measure_all(int argc, char** argv) {
       throughput.seconds[mode].push_back(sample.elapsed);
     }
   replicas.clear();
-  std::filesystem::remove(scratch_file());
   fmt::print("{:<28} {:<8} {:>10} {:>10} {:>10} {:>8}\n", "", "trace", "best ms", "median ms", "speed %",
              "quartiles");
   if (!only_real) {
@@ -187,6 +207,12 @@ void measure_all(int argc, char** argv) {
   }
   real.print();
   throughput.print();
+  if (!only_real) {
+    fmt::print("\nCPU time of the best rounds, per actor message:\n");
+    scenario.print_cost_per_message(count_messages(run_crash_scenario));
+    puts.print_cost_per_message(count_messages(run_puts));
+  }
+  std::filesystem::remove(scratch_file());
 }
 
 } // namespace

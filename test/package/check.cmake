@@ -1,5 +1,5 @@
 # Installs Troupe, then builds and runs a downstream project against it.
-# Variables: BUILD (the build directory), SOURCE (this directory), WORK (a scratch directory), COMPILER, FLAGS and
+# Variables: BUILD (the build directory), SOURCE (the repository), WORK (a scratch directory), COMPILER, FLAGS and
 # HAS_SERVER.
 file(REMOVE_RECURSE ${WORK})
 file(MAKE_DIRECTORY ${WORK})
@@ -14,8 +14,8 @@ function(run)
 endfunction()
 
 run(${CMAKE_COMMAND} --install ${BUILD} --prefix prefix)
-run(${CMAKE_COMMAND} -S ${SOURCE} -B build -G Ninja -DCMAKE_PREFIX_PATH=${WORK}/prefix -DCMAKE_CXX_COMPILER=${COMPILER}
-    -DCMAKE_CXX_FLAGS=${FLAGS})
+set(ENV{PATH} "${BUILD}/bin:${bin}:$ENV{PATH}") # the build tree must not be taken for an installation
+run(${CMAKE_COMMAND} -S ${SOURCE}/test/package -B build -DCMAKE_CXX_COMPILER=${COMPILER} -DCMAKE_CXX_FLAGS=${FLAGS})
 run(${CMAKE_COMMAND} --build build)
 run(build/user)
 run(build/run_plugin build/libuser_plugin.so)

@@ -12,7 +12,7 @@ foreach(encoded version IN ZIP_LISTS encodings versions)
   endif()
   file(WRITE ${WORK}/${version}/caf/${header} "#define CAF_VERSION ${encoded}\n")
   execute_process(
-    COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${WORK}/build -G Ninja -DCMAKE_CXX_COMPILER=${COMPILER}
+    COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${WORK}/build -DCMAKE_CXX_COMPILER=${COMPILER}
             -DCAF_INCLUDE_DIR=${WORK}/${version}
     RESULT_VARIABLE status OUTPUT_VARIABLE output ERROR_VARIABLE output)
   if(status EQUAL 0 OR NOT output MATCHES "CAF ${version} is not supported")

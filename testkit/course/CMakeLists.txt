@@ -34,4 +34,4 @@ troupe_library(troupe_course INSTALL
     simulation_events.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/builtin_scenarios.cpp
   PUBLIC troupe_json troupe_history
-  PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_xxhash>)
+  PRIVATE troupe_rapidjson troupe_xxhash)

@@ -9,7 +9,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
   target_compile_options(troupe_preload PRIVATE
     $<FILTER:$<TARGET_PROPERTY:troupe_options,INTERFACE_COMPILE_OPTIONS>,INCLUDE,^-W>
     -O2 -fvisibility=hidden -fno-exceptions -fno-rtti -fno-sanitize=all -fno-stack-protector -fno-lto
-    -U_FORTIFY_SOURCE -U_GLIBCXX_ASSERTIONS)
+    -Wp,-U_FORTIFY_SOURCE -Wp,-U_GLIBCXX_ASSERTIONS) # a plain -U would come before a distribution's -Wp,-D
   # The address keeps it away from where an earlier program of the same process had its C library: see entry.cpp.
   target_link_options(troupe_preload PRIVATE
     -nodefaultlibs -fno-sanitize=all -s -fuse-ld=bfd LINKER:-z,defs,-z,now,-z,initfirst,-Ttext-segment=0x2000000000)

@@ -215,6 +215,10 @@ void add_startup_options(CLI::App& app, server_arguments& args, raw_options& raw
     for (const auto& row : rows)
       add_row(app, group, row);
   };
+  for (auto* option : app.get_options()) // newer versions of CLI11 have their default group in capitals
+    if (option->get_group() == "OPTIONS")
+      option->group("Options");
+  app.option_defaults()->group("Options");
   auto& clients = args.clients;
   // clang-format off
   add("Options", {

@@ -3,7 +3,7 @@
 #include "server/store/rdb/bytes.hpp"
 #include "server/store/types/byte_string.hpp"
 
-#include <liblzf/lzf.h>
+#include <lzf.h>
 
 namespace troupe::store::rdb {
 

@@ -216,7 +216,7 @@ TEST_CASE(
     CAPTURE(version);
     const temp_directory home;
     require_success(run_shell_command(
-        fmt::format("tar xzf {}/golden/refused-{}.tar.gz -C {}", TROUPE_TEST_DIR, version, home.path())));
+        fmt::format("tar xzf '{}'/golden/refused-{}.tar.gz -C {}", TROUPE_TEST_DIR, version, home.path())));
     const auto digest = [&] {
       return run_shell_command(fmt::format("find {} -type f | sort | xargs sha256sum", home.path())).output;
     };
@@ -250,7 +250,7 @@ TEST_CASE("golden: the data directories and backups of 0.7.0 are read") {
     CAPTURE(golden);
     const temp_directory home;
     require_success(
-        run_shell_command(fmt::format("tar xzf {}/directories.tar.gz -C {}", golden, home.path())));
+        run_shell_command(fmt::format("tar xzf '{}'/directories.tar.gz -C {}", golden, home.path())));
     // Every payload is decoded, and replaying the log leads to the same snapshot, byte for byte.
     CHECK(run("recover", home / "alpha", "--list").output == contents_of(home / "entries.txt"));
     auto checksum = contents_of(golden + "/checksum.txt");

@@ -23,7 +23,7 @@ class certificates {
  public:
   certificates() {
     REQUIRE(
-        std::system(fmt::format("{} certificates {} alpha 127.0.0.1 > /dev/null", TROUPE_ADMIN, directory())
+        std::system(fmt::format("'{}' certificates {} alpha 127.0.0.1 > /dev/null", TROUPE_ADMIN, directory())
                         .c_str()) == 0);
   }
 
@@ -157,7 +157,7 @@ TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
   const temp_directory home;
   const auto certificates = home / "ours";
   for (const auto* directory : {"/ours", "/theirs"})
-    REQUIRE(std::system(fmt::format("{} certificates {}{} alpha beta gamma delta > {}/log", TROUPE_ADMIN,
+    REQUIRE(std::system(fmt::format("'{}' certificates {}{} alpha beta gamma delta > {}/log", TROUPE_ADMIN,
                                     home.path(), directory, home.path())
                             .c_str()) == 0);
   three_node_cluster servers({"--peer-certs", certificates});
@@ -234,7 +234,8 @@ TEST_CASE("cluster: a backup of a running node starts a new cluster that others 
   const temp_directory home;
   const auto back_up = [&](const server_process& from, const std::string& to) {
     return std::system(
-        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_ADMIN, from.data_dir(), to, home.path()).c_str());
+        fmt::format("'{}' backup {} {} > {}/log 2>&1", TROUPE_ADMIN, from.data_dir(), to, home.path())
+            .c_str());
   };
   three_node_cluster servers;
   server_process &first = servers.nodes[0], &second = servers.nodes[1], &third = servers.nodes[2];
@@ -379,7 +380,7 @@ TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge i
   running = false;
   client.join();
   const auto check_args = files + " > " + follower.data_dir() + ".report";
-  const auto status = std::system((TROUPE_SERVER_TOOLS + (" trace" + check_args)).c_str());
+  const auto status = std::system(("'" TROUPE_SERVER_TOOLS "' trace" + check_args).c_str());
   std::ifstream report(follower.data_dir() + ".report");
   const std::string text{std::istreambuf_iterator<char>(report), {}};
   CHECK_MESSAGE(text.find("no Raft invariant violated") != text.npos, text);
@@ -404,7 +405,7 @@ TEST_CASE("cluster: explain tells a request from an event and from another clien
   clients = {};
   const auto explain = [&](const std::string& arguments) {
     return run_shell_command(
-        fmt::format("{} explain {} {}/trace-0001.jsonl", TROUPE_TRACE, arguments, node.data_dir()));
+        fmt::format("'{}' explain {} {}/trace-0001.jsonl", TROUPE_TRACE, arguments, node.data_dir()));
   };
   CHECK(explain("--event 2").output.starts_with("causes of #2:"));
   const auto choice = explain("2").output;
@@ -448,7 +449,7 @@ TEST_CASE("cluster: troupe-server-tools live counts only the writes that WAIT co
   const three_node_cluster servers;
   const auto run_live = [&](int replicas) {
     const auto path = servers.nodes[0].data_dir() + ".report";
-    const auto command = fmt::format("{} live {} --for 0.5 --wait {} > {}", TROUPE_SERVER_TOOLS,
+    const auto command = fmt::format("'{}' live {} --for 0.5 --wait {} > {}", TROUPE_SERVER_TOOLS,
                                      join_address(servers.nodes[0]), replicas, path);
     CHECK(std::system(command.c_str()) == 0);
     std::ifstream report(path);

@@ -4,6 +4,7 @@
 #include "server/test/app/process_shards.hpp"
 #include "server/test/app/server_support.hpp"
 
+#include <fmt/ranges.h>
 #include <random>
 
 namespace troupe::test::copy_test {

@@ -134,7 +134,7 @@ TEST_CASE("data loss: a damaged node without peers refuses to start, and recover
   CHECK(node.wait() == "exited with status 2");
   CHECK(node.lines.back().find("backup --force") != std::string::npos);
   const auto copy =
-      fmt::format("{} backup {} {} > /dev/null 2>&1", TROUPE_ADMIN, node.data_dir(), recovered.data_dir());
+      fmt::format("'{}' backup {} {} > /dev/null 2>&1", TROUPE_ADMIN, node.data_dir(), recovered.data_dir());
   CHECK(std::system(copy.c_str()) != 0);
   REQUIRE(std::system((copy + " --force").c_str()) == 0);
   recovered.start();

@@ -66,7 +66,7 @@ struct import_source {
 struct background_import : process {
   /// Returns once the import has printed `awaited`.
   explicit background_import(const std::string& arguments, std::string_view awaited = "")
-      : process({"/bin/sh", "-c", fmt::format("exec {} import {} 2>&1", TROUPE_ADMIN, arguments)}) {
+      : process({"/bin/sh", "-c", fmt::format("exec '{}' import {} 2>&1", TROUPE_ADMIN, arguments)}) {
     await_output(awaited);
   }
   command_result finish() { return {wait(), out()}; }

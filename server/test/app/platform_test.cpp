@@ -14,8 +14,15 @@ void make_fresh_volume(const std::string& path) {
   std::filesystem::create_directories(path + "/.snapshot");
 }
 
+/// Assignments for a shell. LD_PRELOAD cannot have a path with a space.
+std::string preloading(const std::filesystem::path& library) {
+  return fmt::format(
+      "ASAN_OPTIONS=verify_asan_link_order=0 LD_LIBRARY_PATH='{}':$LD_LIBRARY_PATH LD_PRELOAD={}",
+      library.parent_path().string(), library.filename().string());
+}
+
 command_result run_logging_syncs(const std::string& arguments) {
-  return run_admin_command(arguments, "ASAN_OPTIONS=verify_asan_link_order=0 LD_PRELOAD=" SYNC_LOGGER);
+  return run_admin_command(arguments, preloading(SYNC_LOGGER));
 }
 
 bool was_synced_last(const command_result& result, const std::string& path) {
@@ -87,7 +94,7 @@ TEST_CASE("platform: a server keeps running when standard error is unwritable") 
     const auto port = tcp_listener().port();
     const troupe::sim::watchdog guard;
     const troupe::sim::child_process server(
-        {"/bin/sh", "-c", fmt::format("exec {} --port {} {}", TROUPE_SERVER, port, redirection)}, guard);
+        {"/bin/sh", "-c", fmt::format("exec '{}' --port {} {}", TROUPE_SERVER, port, redirection)}, guard);
     while (!server.exit_description() && !try_to_connect(port))
       ::usleep(1'000);
     CHECK(redis_client(port).call("SET k v") == "+OK");
@@ -112,9 +119,8 @@ TEST_CASE("platform: where a directory cannot be synced, the tools work and a no
   REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
   for (const int error : {EINVAL, ENOTSUP, EIO}) {
     const temp_directory home;
-    const auto prefix = fmt::format("cd {} && ASAN_OPTIONS=verify_asan_link_order=0 LD_PRELOAD={} "
-                                    "DIRECTORY_SYNC_ERRNO={} timeout 60",
-                                    home.path(), SYNC_LOGGER, error);
+    const auto prefix = fmt::format("cd {} && {} DIRECTORY_SYNC_ERRNO={} timeout 60", home.path(),
+                                    preloading(SYNC_LOGGER), error);
     make_fresh_volume(home / "volume");
     for (const auto& arguments :
          {fmt::format("backup {} new/backup", join_address(node)),

@@ -12,7 +12,7 @@ namespace troupe::test::recover_test {
 namespace {
 
 command_result crash_program(const std::string& fault, const std::string& when) {
-  return run_shell_command(fmt::format("exec {} {} {}", CRASHING_APPLY, fault, when));
+  return run_shell_command(fmt::format("exec '{}' {} {}", CRASHING_APPLY, fault, when));
 }
 
 command_result recover(const server_process& from, const std::string& arguments) {

@@ -31,12 +31,12 @@ inline command_result run_shell_command(const std::string& command) {
 /// Runs troupe-server in a shell and waits for it.
 /// @param prefix  precedes the program's path, such as `VARIABLE=value`
 inline command_result run_server_command(const std::string& arguments, const std::string& prefix = "") {
-  return run_shell_command(fmt::format("{} {} {}", prefix, TROUPE_SERVER, arguments));
+  return run_shell_command(fmt::format("{} '{}' {}", prefix, TROUPE_SERVER, arguments));
 }
 
 /// The same for troupe-admin.
 inline command_result run_admin_command(const std::string& arguments, const std::string& prefix = "") {
-  return run_shell_command(fmt::format("{} {} {}", prefix, TROUPE_ADMIN, arguments));
+  return run_shell_command(fmt::format("{} '{}' {}", prefix, TROUPE_ADMIN, arguments));
 }
 
 /// Listens on a free port of 127.0.0.1.

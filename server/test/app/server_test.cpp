@@ -203,7 +203,7 @@ TEST_CASE("server: troupe-server-tools live reports a missing password at once")
   server.start();
   REQUIRE(redis_client(server.port()).call("CONFIG SET requirepass secret") == "+OK");
   const auto result =
-      run_shell_command(fmt::format("{} live 127.0.0.1:{}", TROUPE_SERVER_TOOLS, server.port()));
+      run_shell_command(fmt::format("'{}' live 127.0.0.1:{}", TROUPE_SERVER_TOOLS, server.port()));
   CHECK(result.status == 3);
   CHECK(result.contains("NOAUTH"));
 }
@@ -258,10 +258,10 @@ TEST_CASE("server: transactions of many clients are strictly serializable") {
   const auto check = [](const std::string& command) {
     return WEXITSTATUS(std::system((command + " > /dev/null").c_str()));
   };
-  CHECK(check(fmt::format(TROUPE_SERVER_TOOLS " live 127.0.0.1:{} --for 1 --history {}", server.port(),
+  CHECK(check(fmt::format("'" TROUPE_SERVER_TOOLS "' live 127.0.0.1:{} --for 1 --history {}", server.port(),
                           history)) == 0);
   CHECK(std::filesystem::file_size(history) > 1'000);
-  CHECK(check(TROUPE_CHECK " history " + history) == 0);
+  CHECK(check("'" TROUPE_CHECK "' history " + history) == 0);
   std::filesystem::remove(history);
 }
 
