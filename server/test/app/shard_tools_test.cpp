@@ -115,7 +115,9 @@ TEST_CASE("sharded tools: a recovered shard serves nothing until it replaces the
   const auto flush = std::stoul(history.substr(history.rfind('\n', history.find("FLUSHALL"))));
 
   SUBCASE("from the log") {
-    expect_exit(0, "recover --help", "use it with troupe-admin restore");
+    auto help = expect_exit(0, "recover --help", "");
+    std::ranges::replace(help.output, '\n', ' '); // newer versions of CLI11 wrap the lines
+    CHECK(help.contains("use it with troupe-admin restore"));
     expect_exit(0,
                 fmt::format("recover {} {} --before {}", shards.low.data_dir(), recovered.data_dir(), flush),
                 "To use it: troupe-admin restore ");
