@@ -51,8 +51,7 @@ void run_crash_scenario(trace::recorder* recorder) {
   sim::run_observer null_observer;
   static const auto scenario =
       std::make_shared<const troupe::course::scenario>(course::load_scenario("crash-4"));
-  for (std::uint64_t seed = 1; seed <= 5; ++seed)
-    sim::run_actors({scenario, sim::run_mode::actors, seed}, null_observer, recorder);
+  sim::run_actors({scenario, sim::run_mode::actors, 1}, null_observer, recorder); // a recorder takes one run
 }
 
 void run_puts(trace::recorder* recorder) {
@@ -179,7 +178,7 @@ void measure_all(int argc, char** argv) {
   if (!troupe::app::parse_command_line(app, argc, argv))
     return;
 
-  row scenario{"virtual: crash-4, 5 seeds"};
+  row scenario{"virtual: crash-4"};
   row puts{"virtual: 1,000 puts"};
   row real{fmt::format("a replica, CPU: {} puts", requests)};
   row throughput{"a replica, elapsed: the same"};
