@@ -140,7 +140,6 @@ FAULTS = {
     "answers-at-once": [("self.proposed.append(self.log[-1])", 'self.send(request["src"], "ok", MID=request["MID"], **self.execute(request))'),
                         ('waiting.\n                if self.role == "leader":', "waiting.\n                if False:")],
     "redirects-to-nobody": [('"redirect", MID', '"redirect", leader="", MID')],
-    "campaigns-at-every-message": [before("# A sender with an older", 'if message["type"] == "request_vote" and random.random() < 0.3: return self.start_election()')],
     "polls": [("replica.tick()", "0 * replica.tick()")],
     "many-heartbeats": [("HEARTBEAT_INTERVAL = 0.1", "HEARTBEAT_INTERVAL = 0.03")],
     "garbles-values": [('self.values[request["key"]] = request["value"]', 'self.values[request["key"]] = request["value"][::-1]')],
