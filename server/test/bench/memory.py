@@ -67,7 +67,6 @@ class Program:
                 written, keys = usage_of(server), server.call(["DBSIZE"])
                 server.call([self.save])
                 await_snapshot(server)
-                time.sleep(SETTLING_SECONDS)  # a node that is killed at once may still start from its log
             with self.running(data) as server:
                 assert server.call(["DBSIZE"]) == keys
                 reloaded = usage_of(server)
@@ -96,32 +95,32 @@ def compare_shapes(programs, count):
         results[shape] = [program.measure(batches, count) for program in programs]
     for title, stage, field, digits in [("bytes after writing", 0, "bytes", 0), ("bytes after a restart", 1, "bytes", 0),
                                         ("CPU seconds to write", 0, "cpu_seconds", 2), ("CPU seconds to reload", 1, "cpu_seconds", 2)]:
-        print(f"\n{title:22}    troupe  previous    valkey  to previous  to valkey")
+        print(f"\n{title:22}    troupe    valkey  ratio")
         for shape, usages in results.items():
-            troupe, previous, valkey = figures = [getattr(usage[stage], field) for usage in usages]
-            print(f"{shape:22}" + "".join(f"{figure:10.{digits}f}" for figure in figures) + f"{troupe / previous:13.2f}{troupe / valkey:11.2f}")
+            troupe, valkey = figures = [getattr(usage[stage], field) for usage in usages]
+            print(f"{shape:22}" + "".join(f"{figure:10.{digits}f}" for figure in figures) + f"{troupe / valkey:7.2f}")
 
 
 def sweep(programs):
     """There are too few keys of one or two bytes to measure, so the shortest have three. Every other key has a TTL."""
-    print("\nkey bytes  value bytes    troupe  previous  ratio")
+    print("\nkey bytes  value bytes    troupe    valkey  ratio")
     for key_size, value_size in dict.fromkeys([(16, size) for size in SWEEP_SIZES] + [(max(size, 3), 16) for size in SWEEP_SIZES]):
         count = min(SWEEP_KEYS, SWEEP_BYTES // (key_size + value_size))
         commands = [["SET", n.to_bytes(key_size, "little"), token(value_size), *["EX", 86400] * (n % 2)] for n in range(count)]
         batches = encode_batches(commands, count // 100)
-        troupe, previous = (program.measure(batches, count)[1].bytes for program in programs)
-        print(f"{key_size:9}{value_size:13}{troupe:10.0f}{previous:10.0f}{troupe / previous:7.2f}", flush=True)
+        troupe, valkey = (program.measure(batches, count)[1].bytes for program in programs)
+        print(f"{key_size:9}{value_size:13}{troupe:10.0f}{valkey:10.0f}{troupe / valkey:7.2f}", flush=True)
 
 
-def main(work_dir, port, troupe, previous, valkey, mode=None, count="1000000", *rest):
+def main(work_dir, port, troupe, valkey, mode=None, count="1000000", *rest):
     if mode not in (None, "shapes", "sweep") or not count.isdigit() or int(count) == 0 or rest:
         sys.exit("usage: server/scripts/bench memory [shapes [COUNT] | sweep]")
-    releases = [Program(work_dir, port, [program, "--data"], "SAVE") for program in (troupe, previous)]
+    durable = [valkey, "--save", "", "--appendonly", "yes", "--appendfsync", "always", "--dir"]
+    programs = [Program(work_dir, port, [troupe, "--data"], "SAVE"), Program(work_dir, port, durable, "BGREWRITEAOF")]
     if mode != "sweep":
-        durable = [valkey, "--save", "", "--appendonly", "yes", "--appendfsync", "always", "--dir"]
-        compare_shapes([*releases, Program(work_dir, port, durable, "BGREWRITEAOF")], int(count))
+        compare_shapes(programs, int(count))
     if mode != "shapes":
-        sweep(releases)
+        sweep(programs)
 
 
 main(*sys.argv[1:])

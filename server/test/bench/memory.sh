@@ -1,13 +1,13 @@
 #!/bin/sh
-# Measures the memory of a key on one durable node: server/scripts/bench memory [shapes [COUNT] | sweep]
+# Measures the memory of a key on one durable node, beside Valkey: server/scripts/bench memory [shapes [COUNT] | sweep]
 #
-#   shapes  COUNT keys (a million) of six shapes in Troupe, in its previous release and in Valkey: the resident bytes per
-#           key before and after a restart from a snapshot, and the CPU seconds to write and to reload them
-#   sweep   keys and values from 1 byte to 16 KB: the resident bytes per key after a restart, in both releases
+#   shapes  COUNT keys (a million) of six shapes: the resident bytes per key before and after a restart from a snapshot,
+#           and the CPU seconds to write and to reload them
+#   sweep   keys and values from 1 byte to 16 KB: the resident bytes per key after a restart
 #
 # The default is both. The memory and the CPU time of an empty server are subtracted. Writing includes the snapshots and
-# rewrites that a server starts by itself. It finds Valkey as `server/scripts/bench speed` does, and the previous
-# release as server/scripts/upgrade does. Direct usage: TROUPE_OLD_BIN=DIRECTORY memory.sh TROUPE_SERVER [ARGUMENTS]
+# rewrites that a server starts by itself. It finds Valkey as `server/scripts/bench speed` does.
+# Direct usage: memory.sh TROUPE_SERVER [ARGUMENTS]
 set -eu
 server=$1
 shift
@@ -16,5 +16,5 @@ shift
 
 find_valkey
 require_free_port $port
-echo "$valkey_note previous is $("$TROUPE_OLD_BIN/troupe-server" --version)."
-python3 -B "$(dirname "$0")/memory.py" "$work_dir" $port "$server" "$TROUPE_OLD_BIN/troupe-server" "$valkey" "$@"
+echo "$valkey_note"
+python3 -B "$(dirname "$0")/memory.py" "$work_dir" $port "$server" "$valkey" "$@"
