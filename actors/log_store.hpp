@@ -41,7 +41,9 @@ class log_store : public actor_base<log_store_actor, consensus_handles> {
   bool awaits_flush_ = false;                ///< the next sync waits for the messages that are queued
   bool is_stalled_ = false;                  ///< `syncing_` did not fit on the disk
   std::optional<log_index> failed_snapshot_; ///< set if the last part that was written did not fit
-  std::optional<write_done> snapshot_write_; ///< the last write with a snapshot, until it is durable
+  log_index applied_snapshot_;               ///< the last entry of the newest snapshot up to `applied_`
+  log_index syncing_snapshot_;               ///< the same up to `syncing_`
+  log_index durable_snapshot_;               ///< the same up to the last sync that has finished
   bool is_space_wanted_ = false;             ///< the router has sent a `disk_space_request`
   flap_damper full_disk_{std::chrono::minutes(1)};
 };

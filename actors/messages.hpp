@@ -289,6 +289,8 @@ struct disk_space {
   std::uint64_t capacity = 0;
   log_index stored = {};   ///< the last entry that these figures include
   log_index snapshot = {}; ///< the last entry of the newest snapshot that has freed its space
+  /// The last entry of the newest snapshot that has become durable since the start.
+  log_index durable_snapshot = {};
   TROUPE_FIELDS("disk_space", available, segment_bytes);
 };
 

@@ -26,8 +26,10 @@ struct save_stats {
   std::uint64_t failures = 0;
   bool has_last_failed = false;
   bool is_last_invalid = false; ///< the last complete one has failed its verification
+  bool awaits_space = false;    ///< a complete one cannot become durable, because the disk is full
   std::int64_t last_time = 0;   ///< Unix time in seconds; as in Redis, that of the start until there is one
-  std::uint64_t last_index = 0; ///< of the newest snapshot, even if it was loaded
+  std::uint64_t last_index = 0; ///< of the newest durable snapshot, even if it was loaded
+  std::uint64_t served_request = 0; ///< the last `snapshot_request` before a durable snapshot began
 };
 
 /// Store and process statistics for INFO and the metrics. Memory sizes are in bytes.

@@ -91,9 +91,10 @@ struct continue_export {
   TROUPE_CODED_FIELDS("continue_export", 41, key);
 };
 
-/// BGSAVE. There is no response.
+/// SAVE or BGSAVE. There is no response; see `save_stats::served_request`.
 struct snapshot_request {
-  TROUPE_CODED_FIELDS("snapshot_request", 16);
+  std::uint64_t number = 0; ///< counts them, from 1
+  TROUPE_CODED_FIELDS("snapshot_request", 16, number);
 };
 
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.

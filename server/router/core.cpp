@@ -68,7 +68,7 @@ void core::handle(resp::request_batch& batch) {
       [&](const resp::export_request& request) { clients_.start_export(request); },
       [&](const resp::continue_export& request) { clients_.exports().resume(request.key); },
       [&](const resp::kill_request& request) { scripts_.forward_kill(request); },
-      [&](const resp::snapshot_request&) { snapshots_.request(); },
+      [&](const resp::snapshot_request& request) { snapshots_.request(request.number); },
       [&](resp::shard_request& request) { shards_.submit(std::move(request)); },
   };
   for (auto& request : batch.requests)
@@ -256,6 +256,7 @@ void core::handle(cluster::from_shard& received) {
 
 void core::handle(const actors::disk_space& space) {
   members_.update(space);
+  monitor_.update(space);
   if (disk_.on_local_space(space))
     members_.report_now();
   snapshots_.update();

@@ -158,8 +158,10 @@ void snapshot_scheduler::begin() {
   const bool is_tight =
       is_low || !disk_.has_room_to_keep_log() || (context_.is_leader() && disk_.full_peer_index());
   state_.snapshots().begin_snapshot(is_tight ? std::optional<std::uint64_t>(0) : std::nullopt);
-  current_ = {
-      .used_bytes = state_.keyspace().used_bytes(), .is_tight = is_tight, .replay_time = replay_time_};
+  current_ = {.used_bytes = state_.keyspace().used_bytes(),
+              .is_tight = is_tight,
+              .replay_time = replay_time_,
+              .request = last_request_};
   is_requested_ = false;
   due_since_.reset();
 }
@@ -169,7 +171,7 @@ void snapshot_scheduler::on_part_written(const actors::snapshot_written& respons
   if (auto snapshot = state_.snapshots().on_part_written(response)) {
     on_stored();
     context_.out.snapshot = std::move(snapshot);
-    monitor_.on_snapshot_ended(true);
+    monitor_.on_snapshot_written(state_.snapshots().last_snapshot().index, last_.request);
   } else if (was_snapshotting && !state_.is_snapshotting()) {
     if (!response.is_out_of_space)
       context_.host.log(
@@ -179,7 +181,7 @@ void snapshot_scheduler::on_part_written(const actors::snapshot_written& respons
               "snapshot and its log, which grows until a snapshot succeeds. Please report this bug",
               response.staged.last_index.value, state_.snapshots().verification_error().value()));
     on_failed();
-    monitor_.on_snapshot_ended(false);
+    monitor_.on_snapshot_failed();
   }
   update();
 }

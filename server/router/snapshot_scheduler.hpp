@@ -17,7 +17,9 @@ class snapshot_scheduler {
       : context_(node), state_(state), writes_(writes), members_(members), monitor_(monitor), disk_(disk) {}
 
   /// Takes a snapshot without waiting for this node's turn, as BGSAVE asks.
-  void request() {
+  /// @param number  that of a client's `snapshot_request`
+  void request(std::uint64_t number = 0) {
+    last_request_ = std::max(last_request_, number);
     is_requested_ = true;
     update();
   }
@@ -64,8 +66,9 @@ class snapshot_scheduler {
     bool is_tight = false;        ///< it has kept none of the log
     instant time{};
     std::uint64_t available = 0;
-    duration replay_time{0}; ///< of the entries that it covers
-    duration work_time{0};   ///< spent writing it
+    duration replay_time{0};   ///< of the entries that it covers
+    duration work_time{0};     ///< spent writing it
+    std::uint64_t request = 0; ///< `last_request_` when it began
   };
 
   void begin_if_due();
@@ -96,6 +99,7 @@ class snapshot_scheduler {
   std::uint64_t overdue_bytes_ = 0; ///< after that step
   duration gain_{0};                ///< see `take_gain`
   std::optional<log_index> entry_requested_after_;
+  std::uint64_t last_request_ = 0;
   bool is_requested_ = false;
   bool paces_writes_ = false;
 };

@@ -175,29 +175,35 @@ void zero(local_context& ctx) { ctx.reply.integer(0); }
 
 void lastsave(local_context& ctx) { ctx.reply.integer(ctx.server.node().get_stats().saves.last_time); }
 
-/// Replies with an error and returns false if no snapshot would reach a disk.
-bool request_snapshot(local_context& ctx) {
+/// Replies with an error and returns nullopt if no snapshot would reach a disk.
+std::optional<snapshot_request> request_snapshot(local_context& ctx) {
   if (!ctx.server.settings().is_durable) {
     ctx.reply.error(
         "ERR This node runs without --data, and saves nothing. To get a dump, use redis-cli --rdb");
-    return false;
+    return std::nullopt;
   }
-  ctx.server.node().submit(snapshot_request{});
-  return true;
+  const auto request = ctx.server.next_snapshot_request();
+  ctx.server.node().submit(request);
+  return request;
 }
 
 void save(local_context& ctx) {
   using cluster::typed_reply;
   const auto before = ctx.server.node().get_stats().saves;
-  const auto applied = ctx.server.node().get_cluster_status().applied_index;
-  const auto check = [before, applied](const backend& node, bool is_overdue) -> std::optional<typed_reply> {
+  const auto request = request_snapshot(ctx);
+  if (!request)
+    return;
+  const auto check = [before, number = request->number](const backend& node,
+                                                        bool is_overdue) -> std::optional<typed_reply> {
     const auto& saves = node.get_stats().saves;
-    if (saves.count > before.count && saves.last_index >= applied) // one that was in progress may be older
+    if (saves.served_request >= number) // one that was in progress may lack this client's writes
       return typed_reply::ok();
     if (saves.failures > before.failures)
       return typed_reply::error(saves.is_last_invalid
                                     ? "ERR The snapshot has failed its verification; see this node's log"
                                     : "ERR The snapshot has failed, because this node's disk is full");
+    if (is_overdue && saves.awaits_space)
+      return typed_reply::error("ERR The snapshot has not finished, because this node's disk is full");
     if (is_overdue && !node.get_stats().is_snapshotting)
       return typed_reply::error("ERR The snapshot was cancelled, because this node has loaded the leader's");
     // A snapshot may need a new log entry. Otherwise it only takes time.
@@ -207,8 +213,7 @@ void save(local_context& ctx) {
           "ERR The snapshot has not finished, and there is no leader. It stays scheduled");
     return std::nullopt;
   };
-  if (request_snapshot(ctx))
-    await_effect(ctx, check);
+  await_effect(ctx, check);
 }
 
 void bgsave(local_context& ctx) {

@@ -128,7 +128,7 @@ void persistence_section(const info_source& source, section_writer add) {
   if (loading)
     add_loading_fields(*loading, server.unix_time(), add);
   const auto applied = source.cluster.applied_index;
-  const auto* const outcome = stats.saves.has_last_failed ? "err" : "ok";
+  const auto* const outcome = stats.saves.has_last_failed || stats.saves.awaits_space ? "err" : "ok";
   add("rdb_changes_since_last_save", applied - std::min(applied, stats.saves.last_index));
   add("rdb_bgsave_in_progress", stats.is_snapshotting ? 1 : 0)("rdb_last_save_time", stats.saves.last_time);
   add("rdb_last_bgsave_status", outcome)("rdb_saves", stats.saves.count);

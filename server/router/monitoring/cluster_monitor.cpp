@@ -18,7 +18,7 @@ std::int64_t unix_seconds(const actors::host& host) { return host.wall_clock().m
 } // namespace
 
 cluster_monitor::cluster_monitor(const context& node, const member_table& members)
-    : context_(node), members_(members) {
+    : context_(node), members_(members), durable_snapshot_(node.setup.startup.snapshot_index) {
   saves_.last_time = unix_seconds(node.host);
 }
 
@@ -119,10 +119,10 @@ resp::node_stats cluster_monitor::node_stats() const {
   stats.scripts = keyspace.state().scripts.all().size();
   stats.libraries = keyspace.state().libraries.all().size();
   stats.functions = keyspace.state().libraries.function_count();
-  stats.is_snapshotting = members_.own_report().is_snapshotting;
+  stats.is_snapshotting = members_.own_report().is_snapshotting || !unsynced_snapshots_.empty();
   stats.saves = saves_;
   stats.saves.is_last_invalid = context_.state.snapshots().verification_error().has_value();
-  stats.saves.last_index = context_.state.snapshots().last_snapshot().index.value;
+  stats.saves.last_index = durable_snapshot_.value;
   stats.used_memory = keyspace.used_bytes();
   stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
   stats.lua_memory = keyspace.state().engine.used_bytes();
@@ -201,14 +201,37 @@ std::int64_t cluster_monitor::local_lag() const {
   return lag;
 }
 
-void cluster_monitor::on_snapshot_ended(bool is_stored) {
+void cluster_monitor::on_snapshot_written(log_index last, std::uint64_t request) {
   if (!context_.setup.is_durable) // it has only compacted the log
     return;
-  ++(is_stored ? saves_.count : saves_.failures);
-  saves_.has_last_failed = !is_stored;
-  if (is_stored)
-    saves_.last_time = unix_seconds(context_.host);
+  unsynced_snapshots_[last] = request;
+  saves_.has_last_failed = false;
+  count_durable_snapshots();
+}
+
+void cluster_monitor::on_snapshot_failed() {
+  if (!context_.setup.is_durable)
+    return;
+  ++saves_.failures;
+  saves_.has_last_failed = true;
   context_.responses.request_status(); // SAVE may be waiting
+}
+
+void cluster_monitor::update(const actors::disk_space& space) {
+  durable_snapshot_ = std::max({durable_snapshot_, space.durable_snapshot, space.snapshot});
+  count_durable_snapshots();
+  saves_.awaits_space = !unsynced_snapshots_.empty() && space.available == 0;
+}
+
+void cluster_monitor::count_durable_snapshots() {
+  auto& unsynced = unsynced_snapshots_;
+  for (; !unsynced.empty() && unsynced.begin()->first <= durable_snapshot_;
+       unsynced.erase(unsynced.begin())) {
+    ++saves_.count;
+    saves_.served_request = std::max(saves_.served_request, unsynced.begin()->second);
+    saves_.last_time = unix_seconds(context_.host);
+    context_.responses.request_status(); // SAVE may be waiting
+  }
 }
 
 } // namespace troupe::router

@@ -16,13 +16,18 @@ class cluster_monitor {
   /// The `members` of the status.
   std::vector<resp::cluster_status::member> members() const;
 
-  /// Call when a snapshot of this node has been stored, or has failed.
-  void on_snapshot_ended(bool is_stored);
+  /// Call when a snapshot of this node is complete. It counts as saved once the log store has made it
+  /// durable.
+  /// @param request  the number of the last `snapshot_request` before it began
+  void on_snapshot_written(log_index last, std::uint64_t request);
+  void on_snapshot_failed();
   const resp::save_stats& saves() const { return saves_; }
+  void update(const actors::disk_space& space);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
   void update(const actors::storage_stats& stats) { sync_latency_ = stats.sync_latency; }
 
  private:
+  void count_durable_snapshots();
   resp::node_stats node_stats() const;
   resp::cluster_status::member describe(const cluster::member& node) const;
   void describe_self(resp::cluster_status::member& status) const;
@@ -36,6 +41,8 @@ class cluster_monitor {
   std::map<replica_id, cluster::traffic_stats> traffic_;
   histogram sync_latency_;
   resp::save_stats saves_;
+  std::map<log_index, std::uint64_t> unsynced_snapshots_; ///< the `request` of each, by its last entry
+  log_index durable_snapshot_;
   bool has_been_ready_ = false;
   std::optional<instant> leader_link_up_at_; ///< the latest status in which that link was up
 };

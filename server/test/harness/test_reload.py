@@ -63,7 +63,7 @@ class PackedHashes:
             self.send("HSET", range(len(self.keys), len(self.keys) + 1000), pairs)
             self.keys = range(len(self.keys) + 1000)
         for member in node.group:
-            cluster.wait("a snapshot", lambda: member.call("SAVE"))
+            member.save()
 
     def send(self, name, keys, words):
         """Repeats the commands, which are idempotent, while the nodes reload."""

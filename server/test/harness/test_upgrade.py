@@ -254,7 +254,7 @@ def test_the_way_out_for_older_data_works(cluster, upgrade, tmp_path, version, k
         first.stop()
         check_refused()
         upgrade.launch("old", first).await_info("raft_cluster_version", "7")
-        first.call("SAVE")
+        first.save()
     first.stop()
     for node in group:
         upgrade.launch("old" if node is first else "new", node)

@@ -73,6 +73,50 @@ TEST_CASE_FIXTURE(observed_cluster, "replies: LASTSAVE changes with a snapshot o
   CHECK(call(node_a, "LASTSAVE") == untouched);
 }
 
+TEST_CASE("replies: a snapshot that is reported as saved survives a crash") {
+  for (const std::string command : {"SAVE", "BGSAVE"}) {
+    CAPTURE(command);
+    observed_cluster cluster;
+    const auto node = cluster.follower();
+    const auto applied = cluster.state(node).applied();
+    cluster.set_storage_latency(node, 400ms);
+    REQUIRE(cluster.call(node, command).starts_with('+'));
+    for (int i = 0; command == "BGSAVE" && cluster.info(node, "rdb_saves") == "0"; ++i) {
+      REQUIRE(i < 1000);
+      cluster.run_for(10ms);
+    }
+    cluster.crash(node);
+    CHECK(cluster.stored(node).snapshot_index() >= applied);
+    cluster.start(node);
+  }
+}
+
+TEST_CASE_FIXTURE(observed_cluster, "replies: SAVE does not settle for a snapshot that began before it") {
+  const auto node = follower();
+  set_storage_latency(node, 400ms);
+  REQUIRE(call(node, "BGSAVE").starts_with('+'));
+  REQUIRE(call(node, "SET k v") == "+OK\r\n");
+  REQUIRE(stored(node).snapshot_index() == log_index{});
+  const auto applied = state(node).applied();
+  CHECK(call(node, "SAVE") == "+OK\r\n");
+  CHECK(stored(node).snapshot_index() >= applied);
+}
+
+TEST_CASE_FIXTURE(observed_cluster,
+                  "replies: SAVE fails if the disk fills just before the snapshot is durable") {
+  const auto node = follower();
+  set_storage_latency(node, 100ms);
+  const auto client = submit(node, "SAVE");
+  REQUIRE(run_until([&] { return state(node).snapshots().last_snapshot().index > log_index{}; }, now() + 4s));
+  shrink_disk(node, 0);
+  CHECK(await_reply(client) == "-ERR The snapshot has not finished, because this node's disk is full\r\n");
+  CHECK(info(node, "rdb_last_bgsave_status") == "err");
+  grow_disk(node);
+  run_for(3s);
+  CHECK(call(node, "SAVE") == "+OK\r\n");
+  CHECK(info(node, "rdb_last_bgsave_status") == "ok");
+}
+
 TEST_CASE_FIXTURE(observed_cluster,
                   "replies: every node has the time of the newest backup, also after a restart") {
   CHECK(info(node_a, "last_backup_time") == "0");
