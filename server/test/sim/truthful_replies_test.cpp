@@ -102,19 +102,26 @@ TEST_CASE_FIXTURE(observed_cluster, "replies: SAVE does not settle for a snapsho
   CHECK(stored(node).snapshot_index() >= applied);
 }
 
-TEST_CASE_FIXTURE(observed_cluster,
-                  "replies: SAVE fails if the disk fills just before the snapshot is durable") {
-  const auto node = follower();
-  set_storage_latency(node, 100ms);
-  const auto client = submit(node, "SAVE");
-  REQUIRE(run_until([&] { return state(node).snapshots().last_snapshot().index > log_index{}; }, now() + 4s));
-  shrink_disk(node, 0);
-  CHECK(await_reply(client) == "-ERR The snapshot has not finished, because this node's disk is full\r\n");
-  CHECK(info(node, "rdb_last_bgsave_status") == "err");
-  grow_disk(node);
-  run_for(3s);
-  CHECK(call(node, "SAVE") == "+OK\r\n");
-  CHECK(info(node, "rdb_last_bgsave_status") == "ok");
+TEST_CASE("replies: SAVE fails if the disk fills just before the snapshot is durable") {
+  // With peers, the node gets the entry that it needs for another attempt, which fails.
+  for (const auto& [size, outcome] : {std::pair{1U, "not finished"}, {3U, "failed"}}) {
+    observed_cluster cluster({.replicas = size});
+    const auto node = size == 1 ? node_a : cluster.follower();
+    cluster.set_storage_latency(node, 100ms);
+    const auto client = cluster.submit(node, "SAVE");
+    const auto is_written = [&] {
+      return cluster.state(node).snapshots().last_snapshot().index > log_index{};
+    };
+    REQUIRE(cluster.run_until(is_written, cluster.now() + 4s));
+    cluster.shrink_disk(node, 0);
+    const auto error = fmt::format("-ERR The snapshot has {}, because this node's disk is full\r\n", outcome);
+    CHECK(cluster.await_reply(client) == error);
+    CHECK(cluster.info(node, "rdb_last_bgsave_status") == "err");
+    cluster.grow_disk(node);
+    cluster.run_for(3s);
+    CHECK(cluster.call(node, "SAVE") == "+OK\r\n");
+    CHECK(cluster.info(node, "rdb_last_bgsave_status") == "ok");
+  }
 }
 
 TEST_CASE_FIXTURE(observed_cluster,
