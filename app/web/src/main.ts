@@ -110,13 +110,7 @@ async function main(): Promise<void> {
     saveFragment(view);
   });
 
-  // A running search refreshes the view, so start a new search only if the query changed.
-  let lastQuery = "";
-  store.subscribe((view) => {
-    if (view.query === lastQuery) return;
-    lastQuery = view.query;
-    void searchBox.run(view.query);
-  });
+  store.subscribe((view) => searchBox.update(view.query));
 
   let debounceTimer = 0;
   let lastFragment = location.hash; // the fragment last read or written

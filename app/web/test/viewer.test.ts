@@ -293,6 +293,9 @@ test("search finds exactly the matching records", async () => {
   await page.keyboard.press("Enter");
   await waitForRender(page);
   assert.match(await text(page, "#details h2"), /^received: /);
+  await page.fill("#search", "type:write_done");
+  await page.keyboard.press("Enter"); // before the search has begun
+  await page.waitForSelector("#details h2:has-text('write_done')");
   await page.fill("#search", "colour:red");
   await page.waitForSelector("#search[aria-invalid]");
   assert.match(await text(page, "#search-status"), /unknown field "colour"/);

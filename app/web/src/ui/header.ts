@@ -17,7 +17,8 @@ export function renderHeader(trace: Trace, jumpToViolation: () => void): void {
     formatDuration(trace.last - trace.first),
     `${formatCount(trace.count)} events`,
   ].join(" · ");
-  const command = file?.command ?? "";
+  // The arguments of one process replay nothing.
+  const command = file?.scenario || file?.mode === "virtual" ? file.command : "";
   find("#command").textContent = find("#command").title = command;
   find("#replay").hidden = command === "";
   find("#copy").addEventListener("click", () => void copy(command, find("#copy")));

@@ -9,6 +9,8 @@ import { find } from "./dom";
 export class SearchBox {
   matches: number[] = [];
   private generation = 0;
+  private query = "";
+  private finished = Promise.resolve();
   private readonly field = find<HTMLInputElement>("#search");
   private readonly status = find("#search-status");
 
@@ -23,7 +25,7 @@ export class SearchBox {
       debounceTimer = window.setTimeout(() => this.store.set({ query: this.field.value.trim() }), 150);
     });
     this.field.addEventListener("keydown", (event) => {
-      if (event.key === "Enter") this.step(event.shiftKey ? -1 : 1);
+      if (event.key === "Enter") void this.submit(event.shiftKey ? -1 : 1);
       if (event.key === "Escape") {
         this.field.value = "";
         this.store.set({ query: "" });
@@ -48,7 +50,23 @@ export class SearchBox {
     this.select(next ?? (by > 0 ? this.matches[0] : this.matches.at(-1)!));
   }
 
-  async run(text: string): Promise<void> {
+  /** Starts a search, unless the query is unchanged: a running search refreshes the view, which leads here. */
+  update(query: string): void {
+    if (query === this.query) return;
+    this.query = query;
+    this.finished = this.run(query);
+  }
+
+  /** Steps to a match of what has been typed, even if its search has not begun. */
+  private async submit(by: 1 | -1): Promise<void> {
+    const query = this.field.value.trim();
+    this.store.set({ query });
+    this.update(query);
+    if (this.matches.length === 0) await this.finished;
+    if (query === this.query) this.step(by);
+  }
+
+  private async run(text: string): Promise<void> {
     const generation = ++this.generation;
     if (document.activeElement !== this.field) this.field.value = text;
     this.matches = [];
