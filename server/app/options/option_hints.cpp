@@ -11,6 +11,7 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <unistd.h>
 
 namespace troupe::app {
 
