@@ -24,7 +24,7 @@ struct transfer_fixture : server_fixture {
     for (int n = 0; n < 40; ++n)
       REQUIRE(put(std::to_string(n), std::string(data_bytes / 40, 'v')));
     for (const auto node : running_nodes())
-      call(node, "BGSAVE");
+      REQUIRE(call(node, "SAVE") == "+OK\r\n");
     run_for(2s);
     network().set_quality({.delay = 100ms});
     on_message([this](replica_id, replica_id, const peer_message& message) {
