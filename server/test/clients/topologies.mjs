@@ -95,11 +95,16 @@ const messages = [];
 const switches = [];
 await subscriber.on("message", (channel, message) => messages.push(message)).subscribe("news");
 await events.on("message", (channel, message) => switches.push(message)).subscribe("+switch-master");
+const receivesRounds = (count) =>
+  eventually(() => assert.equal(new Set(messages).size, count * programs.length, `received only ${messages}`));
 
 const ports = topology === "standalone" ? [await startLoadBalancer(nodes)]
   : nodes.map((node) => (topology === "sentinel" ? node.sentinel : node.port));
 const rounds = programs.map((program) => startProgram(program, ports));
 await Promise.all(rounds.map((round) => round()));
+// The follower may not have applied the last message yet, and closes its connections if it becomes the primary.
+if (topology === "sentinel")
+  await receivesRounds(1);
 leader.process.kill("SIGKILL");
 await once(leader.process, "exit");
 if (topology === "sentinel") { // the subscriber misses messages until it has subscribed again
@@ -108,7 +113,7 @@ if (topology === "sentinel") { // the subscriber misses messages until it has su
 }
 await Promise.all(rounds.map((round) => round()));
 const primary = await eventually(() => checkDescription(nodes));
-await eventually(() => assert.equal(new Set(messages).size, 2 * programs.length));
+await receivesRounds(2);
 
 if (topology === "sentinel") {
   const successor = nodes.find((node) => node !== leader && node.port !== primary).port;
