@@ -358,7 +358,11 @@ test("a non-linearizable operation is red", async () => {
 test("a link restores the cursor, the selection and the expanded lanes", async () => {
   const { page } = await openPage(browser, viewUrl(killed.url, timeBeforeLinkedEvent(killed)));
   await press(page, "ArrowRight", "2", "+");
-  await page.waitForTimeout(250); // fragment updates are debounced
+  // Updates of the fragment are debounced. The last key has zoomed in from 0.01 s.
+  await page.waitForURL(({ hash }) => {
+    const view = new URLSearchParams(hash.slice(1));
+    return Number(view.get("to")) - Number(view.get("from")) < 0.0099;
+  });
   const url = page.url();
   const seen = [await text(page, "#cursor-time"), await text(page, "#details h2"), await text(page, "#span")];
   const other = (await openPage(browser, url)).page;
@@ -408,8 +412,7 @@ test("lanes expand into actors, and the mouse wheel zooms in", async () => {
   const before = await text(page, "#span");
   await page.mouse.move(canvas.x + 300, canvas.y + 100);
   await page.mouse.wheel(0, -400);
-  await waitForRender(page);
-  assert.ok(parseFloat(await text(page, "#span")) < parseFloat(before));
+  await page.waitForFunction((span) => parseFloat(document.querySelector("#span")!.textContent!) < span, parseFloat(before));
   await page.close();
 });
 

@@ -8,7 +8,8 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster, freePorts, sendCommand } from "./servers";
+import { reservePorts } from "../../test/clients/ports.mjs";
+import { Cluster, sendCommand } from "./servers";
 
 interface Panel {
   title: string;
@@ -79,7 +80,7 @@ before(async () => {
   shards = await Cluster.startShards();
   await shards.moveSlot(0);
   const job = (job_name: string, { servers }: Cluster) => ({ job_name, static_configs: [{ targets: servers.map((server) => new URL(server.url).host) }] });
-  address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  address = `127.0.0.1:${(await reservePorts(1))[0]}`;
   const config = {
     global: { scrape_interval: "1s", evaluation_interval: "1s" },
     rule_files: [resolve("../../server/deploy/prometheus/alerts.yaml")],

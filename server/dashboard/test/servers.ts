@@ -3,11 +3,12 @@
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { connect, createServer, type AddressInfo } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { reservePorts } from "../../test/clients/ports.mjs";
 
 const program = resolve(process.env.TROUPE_BIN ?? "../../build/release/bin", "troupe-server");
 
@@ -52,14 +53,6 @@ async function sendUntilOk(server: ServerProcess, command: string): Promise<void
   }
 }
 
-export async function freePorts(count: number): Promise<number[]> {
-  const listeners = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(listeners.map((listener) => once(listener, "listening")));
-  const ports = listeners.map((listener) => (listener.address() as AddressInfo).port);
-  await Promise.all(listeners.map((listener) => once(listener.close(), "close")));
-  return ports;
-}
-
 const names = ["alpha", "beta", "gamma"];
 
 export class Cluster {
@@ -76,7 +69,7 @@ export class Cluster {
       execFileSync(program, ["certificates", certificates, ...names], { stdio: "ignore" });
       cluster.peerOptions = ["--peer-certs", certificates];
     }
-    cluster.peerPorts = await freePorts(names.length);
+    cluster.peerPorts = await reservePorts(names.length);
     const lone = (await startServer(cluster.directory, "alpha", [])).process;
     lone.kill("SIGKILL");
     await once(lone, "exit");
@@ -88,7 +81,7 @@ export class Cluster {
   /** Starts two shards of one node each, `low` and `high`, with half of the slots each. */
   static async startShards(): Promise<Cluster> {
     const cluster = new Cluster();
-    const peerPorts = await freePorts(2);
+    const peerPorts = await reservePorts(2);
     for (const [n, name] of ["low", "high"].entries()) {
       const server = await startServer(cluster.directory, name, ["--topology", "sharded", "--peer-port", String(peerPorts[n])]);
       cluster.servers.push(server);

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
+import { reservePorts } from "./ports.mjs";
 
 export class Cluster {
   directory = mkdtempSync(join(tmpdir(), "troupe-clients-"));
@@ -22,10 +22,10 @@ export class Cluster {
   static async createNamed(names, ...options) {
     const cluster = Object.assign(new Cluster(), { options });
     process.on("exit", () => cluster.stop());
-    const listeners = names.map(() => createServer().listen(0, "127.0.0.1"));
-    await Promise.all(listeners.map((listener) => once(listener, "listening")));
-    names.forEach((name, n) => cluster.nodes.set(name, { peer: listeners[n].address().port }));
-    await Promise.all(listeners.map((listener) => once(listener.close(), "close")));
+    for (const name of names) {
+      const [port, sentinel, peer] = await reservePorts(3);
+      cluster.nodes.set(name, { port, sentinel, peer });
+    }
     await Promise.all(names.map((name) => cluster.start(name)));
     await cluster.leader();
     return cluster;
@@ -33,22 +33,17 @@ export class Cluster {
 
   /** Resolves when the node serves as a member. A restarted node reuses its ports. */
   async start(name) {
-    const { port = 0, sentinel = 0, peer } = this.nodes.get(name);
+    const { port, sentinel, peer } = this.nodes.get(name);
     const members = [...this.nodes].map(([member, node]) => `${member}=127.0.0.1:${node.peer}`).join();
     const sentinelOptions = this.options.includes("sharded") ? [] : ["--sentinel-port", sentinel];
     const child = spawn(process.argv[2], ["--name", name, "--port", port, ...sentinelOptions,
       "--peer-port", peer, "--data", join(this.directory, name), "--initial-cluster", members, ...this.options],
       { stdio: ["ignore", "ignore", "pipe"] });
-    const server = { process: child, peer };
-    this.nodes.set(name, server);
-    for await (const line of createInterface(child.stderr)) {
-      server.sentinel = Number(/sentinel.* port (\d+)/i.exec(line)?.[1] ?? server.sentinel);
-      server.port = Number(/listening for clients on port (\d+): redis-cli/.exec(line)?.[1] ?? server.port);
-      if (server.port)
-        break;
-    }
-    assert.ok(server.port, `${name} failed to start`);
-    child.stderr.resume();
+    this.nodes.set(name, { process: child, port, sentinel, peer });
+    for await (const line of createInterface(child.stderr))
+      if (/listening for clients on port \d+: redis-cli/.test(line))
+        return void child.stderr.resume();
+    assert.fail(`${name} failed to start`);
   }
 
   /** Waits until a node reports itself as the leader and every node as a reachable voter. */
@@ -68,7 +63,9 @@ export class Cluster {
 
   async killLeader() {
     const name = await this.leader();
-    this.nodes.get(name).process.kill("SIGKILL");
+    const { process } = this.nodes.get(name);
+    process.kill("SIGKILL");
+    await once(process, "exit");
     await sleep(1500);
     await this.start(name);
   }

@@ -17,7 +17,8 @@ let number = 0;
 for await (const _ of createInterface(process.stdin)) {
   await retry(() => client.hset("ioredis", number, "x"));
   assert.equal(await retry(() => reader.hlen("ioredis")), number + 1);
-  const receivers = await retry(() => client.publish("news", `ioredis ${number++}`));
+  const receivers = await retry(() => client.publish("news", `ioredis ${number}`));
   assert.ok(receivers === 1 || topology === "cluster");
+  number++;
   console.log("done");
 }

@@ -1,0 +1,1 @@
+export function reservePorts(count: number): Promise<number[]>;
