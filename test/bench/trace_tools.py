@@ -31,7 +31,9 @@ def main():
     with tempfile.TemporaryDirectory() as directory:
         os.chdir(directory)
         for requests in options.requests:
-            scenario = {"lifetime": 10 + requests // REQUESTS_PER_SECOND, "replicas": 5, "requests": requests, "mix": 0.2, "tests": {}}
+            scenario = {"lifetime": 10 + requests // REQUESTS_PER_SECOND, "replicas": 5, "requests": requests, "mix": 0.2,
+                        # The course's bounds on the number of messages are meant for its short runs.
+                        "max_packets": 100 * requests + 20_000, "tests": {"maximum_appends_batched_fraction": 1}}
             pathlib.Path("scenario.json").write_text(json.dumps(scenario))
             measure(options.programs, "troupe-sim scenario.json --seed 1 --trace run.jsonl")
             with open("run.jsonl", "rb") as trace:
