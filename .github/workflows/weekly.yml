@@ -48,6 +48,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: .ci/container docker
+  oldest-clang: # it rejects some C++20 that GCC and the lint's Clang accept
+    uses: ./.github/workflows/run.yml
+    with: {command: scripts/test, compiler: clang++}
   languages: # Debian 12's Go is too old
     uses: ./.github/workflows/run.yml
     with: {command: scripts/replay-languages, debian: "13"}

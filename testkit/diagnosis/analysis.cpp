@@ -5,6 +5,8 @@
 #include "testkit/diagnosis/rules/shared.hpp"
 #include "testkit/diagnosis/statistics.hpp"
 
+#include <functional>
+
 namespace troupe::diagnosis {
 
 namespace {
@@ -269,8 +271,7 @@ analysis analyze(const transcript& run, const protocol& known, const course::sce
     for (auto& item : instances)
       item.found.remedy = item.found.remedy.empty() ? description.remedy : item.found.remedy;
     const auto* cause = failure.cause_among(instances);
-    if (cause &&
-        std::ranges::none_of(result.causes, [&](rule earlier) { return restates(description.id, earlier); }))
+    if (cause && std::ranges::none_of(result.causes, std::bind_front(restates, description.id)))
       result.causes.push_back(description.id);
     if (std::ranges::any_of(instances, [&](const instance& item) { return failure.fits(item); }))
       fitting.push_back(description.id);
