@@ -16,7 +16,7 @@ zlib1g-dev"
 base_packages="g++ cmake ninja-build $base_libraries"
 test_packages="doctest-dev librapidcheck-dev python3"
 root=$(cd "$(dirname "$0")/.." && { [ -f third_party.cmake ] || cd ..; } && pwd) # also from server/scripts
-parts=tests server_libraries='' server_packages=''
+parts=tests server_libraries='' server_packages='' server_test_packages=''
 if [ -d "$root/server" ]; then
   # shellcheck source=server/scripts/packages.sh
   . "$root/server/scripts/packages.sh"
@@ -54,6 +54,7 @@ required_packages() {
   echo "$base_packages"
   ! has_part server || echo "$server_packages"
   ! has_part tests || echo "$test_packages"
+  ! has_part tests || ! has_part server || echo "$server_test_packages"
 }
 
 # Prints the header comment of a script.

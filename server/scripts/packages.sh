@@ -3,6 +3,7 @@
 
 server_libraries="libspdlog-dev liblzf-dev libssl-dev liblua5.1-0-dev libjemalloc-dev"
 server_packages="$server_libraries redis-tools"
+server_test_packages="iproute2"
 
 # Installs Node.js, and the libraries that server/test/clients/package-lock.json lists.
 install_node_clients() (

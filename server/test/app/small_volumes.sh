@@ -4,7 +4,7 @@
 #
 #   small_volumes.sh SERVER
 #
-# Exits with 77 if the machine does not allow a mount namespace, or has no redis-cli.
+# Exits with 77 if the machine does not allow a mount namespace, or lacks redis-cli or ip.
 set -eu
 if [ -z "${TROUPE_HAS_NAMESPACE:-}" ]; then
   for isolate in "unshare --mount --net" "unshare --mount --net --map-root-user"; do
@@ -13,6 +13,7 @@ if [ -z "${TROUPE_HAS_NAMESPACE:-}" ]; then
       TROUPE_HAS_NAMESPACE=1 exec $isolate "$0" "$@"
     fi
   done
+  echo "Skipped: this test needs redis-cli, ip, and the right to create mount and network namespaces." >&2
   exit 77
 fi
 ip link set lo up
