@@ -46,11 +46,8 @@ set(small_volumes "small volumes: deleting data brings writes back")
 add_test(NAME "${small_volumes}" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/app/small_volumes.sh $<TARGET_FILE:troupe-server>)
 set_tests_properties("${small_volumes}" PROPERTIES LABELS processes SKIP_RETURN_CODE ${troupe_skip_status})
 
-find_program(TROUPE_PYTHON python3)
-if(TROUPE_PYTHON)
-  add_test(NAME "the model of the handover holds, and its mutants fail"
-    COMMAND ${TROUPE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/model/handover.py)
-endif()
+add_test(NAME "the model of the handover holds, and its mutants fail"
+  COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/model/handover.py)
 
 add_subdirectory(bench)
 

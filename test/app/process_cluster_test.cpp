@@ -1,6 +1,7 @@
 // Replica processes on virtual time, and what they have in common with those on real time.
 
 #include "test/app/probe_cluster.hpp"
+#include "test/support/skip.hpp"
 
 #include <csignal>
 #include <dlfcn.h>
@@ -166,8 +167,8 @@ TEST_CASE_FIXTURE(fixture, "a seed replays a replica process, also in parallel, 
 TEST_CASE_FIXTURE(fixture, "a seed replays ports and addresses") {
   CHECK(transcript({}, {"addresses"}) == transcript({}, {"addresses"}));
   const auto before = personality(ADDR_NO_RANDOMIZE);
-  if (before < 0) // as in Docker
-    return;
+  if (before < 0)
+    return troupe::test::skip_test("address randomization cannot be turned off, as in Docker");
   personality(static_cast<unsigned>(before));
   const probe_options options{.program = C_PROBE, .transport = standard_io};
   CHECK(transcript(options, {"addresses"}) == transcript(options, {"addresses"}));
