@@ -7,16 +7,13 @@
 #include "server/actors/server_interfaces.hpp"
 #include "server/resp/running_script.hpp"
 #include "server/router/options.hpp"
+#include "server/router/raft_options.hpp"
 
 #include <memory>
 #include <string>
 #include <vector>
 
 namespace troupe::actors {
-
-/// Raft options for a server node. The leader replicates eagerly to every follower, because all nodes serve
-/// clients.
-raft::options server_raft_options(const troupe::router::server_timeouts& timeouts = {});
 
 struct server_setup {
   cluster::peer_info self;
@@ -33,7 +30,7 @@ struct server_setup {
   std::uint16_t sentinel_port = 0; ///< reported to peers; 0: disabled
   std::uint16_t http_port = 0;     ///< likewise
   std::string cluster_name = {};
-  raft::options raft = server_raft_options();
+  raft::options raft = troupe::router::server_raft_options();
   troupe::router::options router = {};
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
   /// Hook for invariant checkers.

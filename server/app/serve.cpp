@@ -70,7 +70,7 @@ router::options router_options(const server_arguments& arguments, const cluster:
 
 raft::options raft_options(const server_arguments& arguments) {
   const auto queues = queue_limits_for(process_memory_limit());
-  auto options = actors::server_raft_options(arguments.timeouts);
+  auto options = router::server_raft_options(arguments.timeouts);
   options.max_inflight_bytes = queues.inflight;
   options.max_uncommitted_bytes = queues.uncommitted;
   return options;

@@ -12,6 +12,7 @@ troupe_library(troupe_router INSTALL
     member_table.cpp
     memory_admission.cpp
     memory_guard.cpp
+    raft_options.cpp
     urgent_transfer.cpp
     script_watchdog.cpp
     snapshot_scheduler.cpp

@@ -414,7 +414,7 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
   random_source window_rng(plan.seed, window_rng_stream);
   settings.write_window =
       one_of<resp::window_limits>(window_rng, {{}, {200, 400, 800}, {1'000, 4'000, 8'000}});
-  setup.raft = actors::server_raft_options(settings.timeouts);
+  setup.raft = router::server_raft_options(settings.timeouts);
   for (std::size_t i = 0; i < setup.replicas; ++i)
     setup.clock_rates.push_back(
         static_cast<std::int64_t>(uniform(rng, 1'000'000 - max_drift_ppm, 1'000'000 + max_drift_ppm)));

@@ -84,7 +84,7 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
           .committed = first_entries(options),
           .members = starts_alone ? std::optional(raft::configuration{{first_member}, {}}) : std::nullopt,
           .seed = options.seed,
-          .raft = actors::server_raft_options(options.server.timeouts),
+          .raft = router::server_raft_options(options.server.timeouts),
           .clock_rates = options.clock_rates,
           .clock_offsets = options.clock_offsets,
           .storage_latency = options.storage_latency,

@@ -4,7 +4,7 @@ set_directory_properties(PROPERTIES LABELS server) # for scripts/test --without-
 # The keyspace, scripts, the cluster's protocols and the network. The Redis protocol layer has a fixture in place of
 # sockets and the cluster.
 troupe_test(test_server_units UNIT
-  LIBRARIES troupe_server_actors troupe_server_disk troupe_peer troupe_workload troupe_counted_heap
+  LIBRARIES troupe_router troupe_server_disk troupe_peer troupe_workload troupe_counted_heap
             troupe_client_ports troupe_log_reader troupe_rdb_reader troupe_test_fixtures troupe_test_property)
 troupe_test_sources(test_server_units random OPTIMIZE
   store/heap_oracle_test.cpp store/item_record_test.cpp store/item_table_test.cpp

@@ -1,10 +1,10 @@
 // The largest write fits into an entry, and the largest entry into a record of the log and into a frame.
 
 #include "actors/disk/record.hpp"
-#include "server/actors/server.hpp"
 #include "server/cluster/shards/handover.hpp"
 #include "server/peer/frame_reader.hpp"
 #include "server/resp/limits.hpp"
+#include "server/router/raft_options.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -21,7 +21,7 @@ raft::entry_ptr entry_of_size(std::size_t bytes) {
 } // namespace
 
 TEST_CASE("format limits: the largest command and the largest effects of scripts fit into an entry") {
-  const auto room = actors::server_raft_options().max_entry_bytes - cluster::max_batch_bytes;
+  const auto room = router::server_raft_options().max_entry_bytes - cluster::max_batch_bytes;
   const std::string arg(resp::max_command_bytes / resp::max_args, 'x');
   CHECK(cluster::size_of(cluster::run_command{command(std::vector<std::string_view>(resp::max_args, arg))}) <
         room);
@@ -43,7 +43,7 @@ TEST_CASE("format limits: the largest command and the largest effects of scripts
 TEST_CASE("format limits: the log reads a record of 64 MB, which exceeds every entry, and no longer one") {
   const auto largest =
       (64 << 20) - encoding::encoded_size(disk::record(disk::entry_record{entry_of_size(1)})) + 1;
-  CHECK(actors::server_raft_options().entry_size_limit() < largest);
+  CHECK(router::server_raft_options().entry_size_limit() < largest);
   for (const std::size_t excess : {0U, 1U}) {
     std::string bytes;
     disk::write_record(disk::entry_record{entry_of_size(largest + excess)}, bytes);
@@ -52,7 +52,7 @@ TEST_CASE("format limits: the log reads a record of 64 MB, which exceeds every e
 }
 
 TEST_CASE("format limits: a peer takes a frame of 64 MB, which exceeds every append, and no longer one") {
-  const auto options = actors::server_raft_options();
+  const auto options = router::server_raft_options();
   CHECK(options.entry_size_limit() + 2 * options.max_append_bytes < peer::max_frame_bytes);
   for (const peer::frame_length excess : {0U, 1U}) {
     const peer::frame_length length = (64U << 20U) + excess;

@@ -1,6 +1,6 @@
 // Servers with slow disks and networks, restarts and upgrades. All times are virtual.
 
-#include "server/actors/server.hpp"
+#include "server/router/raft_options.hpp"
 #include "server/test/sim/server_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -186,8 +186,8 @@ TEST_CASE("checksums of different program versions are not compared") {
 }
 
 TEST_CASE("a long heartbeat interval does not make reads wait longer for a dead follower") {
-  const auto options = actors::server_raft_options({.election = 60s, .heartbeat = 20s});
-  CHECK(options.retry_min.count() == actors::server_raft_options().retry_min.count());
+  const auto options = router::server_raft_options({.election = 60s, .heartbeat = 20s});
+  CHECK(options.retry_min.count() == router::server_raft_options().retry_min.count());
 }
 
 TEST_CASE("latency that comes and goes is logged in a few lines") {
