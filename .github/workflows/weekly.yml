@@ -37,6 +37,7 @@ jobs:
           - server/scripts/job-queues --through sentinel --kills 0 --pauses 0 --transfers 15 --restarts 15
           - server/scripts/harness --marked # includes the tests of server/scripts/upgrade
           - server/scripts/bench speed --rounds 1 --seconds 0.2
+          - apt-get install -y -qq --no-install-recommends prometheus && scripts/page monitoring
           - scripts/package
           - scripts/package --arm64 --try
     uses: ./.github/workflows/run.yml
