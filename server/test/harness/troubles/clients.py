@@ -38,8 +38,16 @@ class Client:
                 self.longest_wait = max(self.longest_wait, wait := time.monotonic() - self.sent_at)
 
     def check(self, node):
-        count, least = int(node.call("GET", self.counter)), self.INCREMENTS * len(self.replies)
+        count, least = int(node.call("GET", self.counter) or 0), self.INCREMENTS * len(self.replies)
         assert least <= count <= least + self.INCREMENTS * len(self.errors), f"{self.counter} on {node} is {count}, not {least}"
+
+
+class Reader(Client):
+    """Needs no disk, so it must not wait even if all disks are slow."""
+    INCREMENTS = 0
+
+    def request(self, connection):
+        return connection.call("GET", self.counter)
 
 
 class Small(Client):
@@ -48,11 +56,13 @@ class Small(Client):
 
 
 class Medium(Client):
-    """Writes 1 MB/s within its allowance, so nothing paces it."""
-    INTERVAL, VALUE = 0.02, os.urandom(20_000)
+    """Writes 1 MB/s within its allowance, so nothing paces it. It takes many keys in turn, because a snapshot falls behind only
+    if the writes allocate memory."""
+    INTERVAL, VALUE, STORED_BYTES = 0.02, os.urandom(20_000), 10_000_000
 
     def request(self, connection):
-        return connection.pipeline([command("SET", self.key, self.VALUE), self.increment])
+        key = f"{self.key}:{len(self.replies) % (self.STORED_BYTES // len(self.VALUE))}"
+        return connection.pipeline([command("SET", key, self.VALUE), self.increment])
 
 
 class Large(Medium):
@@ -73,6 +83,9 @@ class Transaction(Client):
 
 
 class Script(Client):
+    """A script holds up later writes until the leader has caught up. Frequent ones would pace a job, and hide a slow leader."""
+    INTERVAL = 0.5
+
     def request(self, connection):
         return connection.call("EVAL", "return redis.call('INCR', KEYS[1])", 1, self.counter)
 
@@ -104,14 +117,14 @@ class Subscribed(Client):
             assert int(self.subscriber.link.read_response()[2]) == len(self.replies) or self.errors
 
 
-KINDS = {"small": Small, "20 KB": Medium, "100 KB": Large, "multiplex": Multiplexing, "MULTI": Transaction, "script": Script,
-         "blocked": Blocked, "subscriber": Subscribed}
+KINDS = {"reader": Reader, "small": Small, "20 KB": Medium, "100 KB": Large, "multiplex": Multiplexing, "MULTI": Transaction,
+         "script": Script, "blocked": Blocked, "subscriber": Subscribed}
 
 
-def clients_of(nodes):
+def clients_of(nodes, kinds):
     """Each node gets each kind, except that the bytes written do not depend on the number of nodes."""
     clients = []
-    for kind in KINDS.values():
+    for kind in kinds.values():
         for n in range({Medium: 3, Large: 2}.get(kind, len(nodes))):
             clients.append(kind(nodes[n % len(nodes)], nodes[(n + 1) % len(nodes)], len(clients)))
     return clients

@@ -133,3 +133,4 @@ def little_memory(node, draw):
 
 TROUBLES = {trouble.__name__.replace("_", "-"): trouble
             for trouble in (none, paused, flapping, little_cpu, slow_syncs, slow_disk, slow_link, full_disk, little_memory)}
+SHARED_TROUBLES = ["little-cpu", "slow-syncs", "slow-disk"]  # those with which a cluster should still serve if all nodes have them
