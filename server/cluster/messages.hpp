@@ -114,7 +114,7 @@ struct clock_response {
 /// Asks a member for a `progress_report` now, and whenever it has applied more, for the next `lifetime`.
 struct progress_request {
   static constexpr duration lifetime = std::chrono::seconds(1);
-  bool is_too_slow = false; ///< the sender's bulk writes no longer wait for the receiver
+  bool is_too_slow = false; ///< the sender's bulk writes wait for the receiver only if that leads
   TROUPE_CODED_FIELDS("progress_request", 14, is_too_slow);
 };
 

@@ -77,7 +77,7 @@ struct status_report {
   encoding::added<8, bool> is_draining = {}; ///< it has the parameter `draining`, or is shutting down
   encoding::added<9, bool> has_invalid_snapshot = {}; ///< its latest one has failed its verification
   encoding::added<10, restart_obstacle> obstacle = {};
-  encoding::added<11, term_number> slow_term = {}; ///< a recent one in which it led, and committed too slowly
+  encoding::added<11, term_number> slow_term = {}; ///< a recent one in which it led, and was too slow
   encoding::added<12, bool> is_halted = {};        ///< it applies nothing until it gets more memory
   encoding::added<13, bool> is_reloading = {};
   encoding::added<14, bool> is_catching_up = {};

@@ -122,18 +122,18 @@ pace_tracker::standing pace_tracker::next_standing(member& node, instant now) co
 
 /// Only a minority is left out for slowness: those that are furthest behind.
 void pace_tracker::find_slowest(instant now) {
-  const auto is_left_out = [this](replica_id id, const member& node) {
+  const auto is_in_slow_minority = [this](replica_id id, const member& node) {
     const auto slower = std::ranges::count_if(members_, [&](const auto& other) {
       return other.second.standing == standing::slow &&
              std::pair(other.second.progress, other.first) < std::pair(node.progress, id);
     });
-    return node.standing == standing::absent ||
-           (node.standing == standing::slow && 2 * (slower + 1) < std::ssize(members_));
+    return node.standing == standing::slow && 2 * (slower + 1) < std::ssize(members_);
   };
   applied_everywhere_ = applied_at(now);
   for (auto& [id, node] : members_) {
-    const bool is_out = is_left_out(id, node);
-    node.is_too_slow = is_out && node.standing == standing::slow && !has_caught_up(node, now);
+    const bool is_slow = is_in_slow_minority(id, node);
+    const bool is_out = node.standing == standing::absent || (is_slow && id != leader_);
+    node.is_too_slow = is_slow && !has_caught_up(node, now);
     if (!is_out && node.progress < applied_everywhere_) {
       applied_everywhere_ = node.progress;
       slowest_ = id;

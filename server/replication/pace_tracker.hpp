@@ -18,7 +18,8 @@ namespace troupe::replication {
 /// window queued, even if it is only a little slower. What differs is for how long the others are idle
 /// meanwhile. So a member runs into debt while the job waits for it alone, and pays that off while the job
 /// does not. If it takes more than half of the time, its debt grows until it is left out. It returns when it
-/// has caught up.
+/// has caught up. The leader is never left out for slowness, because all reads and scripts would wait for its
+/// backlog.
 class pace_tracker {
  public:
   using pace_rule = cluster::member_condition::pace_rule;
@@ -28,6 +29,8 @@ class pace_tracker {
 
   /// Sets the members whose progress can be known, including this node.
   void set_members(const std::map<replica_id, pace_rule>& rules);
+  /// @param leader  `no_replica` if none is known
+  void set_leader(replica_id leader) { leader_ = leader; }
   /// Records this node's applied index, while the members are being asked.
   void on_applied(log_index index, instant now);
   /// Call when all peers have been sent a `progress_request`.
@@ -43,7 +46,7 @@ class pace_tracker {
   log_index applied_everywhere() const { return applied_everywhere_; }
   /// The member that determines it.
   replica_id slowest() const { return slowest_; }
-  /// Whether the member has been left out for its slowness, and has not caught up.
+  /// Whether the member is left out for its slowness, or would be if it did not lead, and has not caught up.
   bool is_too_slow(replica_id id) const { return members_.at(id).is_too_slow; }
 
  private:
@@ -69,6 +72,7 @@ class pace_tracker {
   void find_slowest(instant now);
 
   replica_id self_;
+  replica_id leader_ = no_replica;
   duration max_wait_;
   std::map<replica_id, member> members_;
   std::deque<std::pair<instant, log_index>> history_; ///< when this node has applied what; recent only

@@ -15,6 +15,7 @@ troupe_library(troupe_router INSTALL
     raft_options.cpp
     urgent_transfer.cpp
     script_watchdog.cpp
+    slow_leader_detector.cpp
     snapshot_scheduler.cpp
     state_machine.cpp
     clients/blocked_requests.cpp

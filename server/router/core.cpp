@@ -33,6 +33,8 @@ void core::finish_step() {
   context_.update_time(); // the step may have been slow, and the wait for the leader begins only now
   has_unserved_reads_ |= replication_.send_batches() || context_.busy.must_yield();
   flow_.finish_step();
+  if (slow_leader_.update())
+    responses_.request_status();
   if (responses_.is_due()) {
     const bool was_full = !responses_.has_room();
     effects_.responses = responses_.take(responses_.needs_status() ? make_status() : nullptr);
@@ -94,6 +96,7 @@ void core::handle(const client_stats& stats) {
 void core::handle(const actors::role_changed& change) {
   if (change.has_abandoned_backlog)
     members_.set_slow_term(change.soft_state.term);
+  slow_leader_.before_role_change(change.soft_state.leader);
   clients_.abandon_departed(); // before their attempts are sent to a new leader
   if (!replication_.on_role_changed(change.soft_state))
     return;
@@ -362,9 +365,10 @@ std::shared_ptr<const resp::node_status> core::make_status() {
   status->cluster.is_out_of_memory = store::exceeds_maxmemory(state_.keyspace().state());
   for (auto& member : status->cluster.members) {
     member.disk = disk_.level_of(member.id);
+    preference_.update_penalty(member);
     member.is_fit_to_lead = preference_.is_fit(member, status->cluster);
   }
-  if (auto fitness = preference_.fitness(*status); fitness != reported_fitness_) {
+  if (auto fitness = preference_.fitness(*status, slow_leader_.is_slow()); fitness != reported_fitness_) {
     reported_fitness_ = std::move(fitness);
     report_progress();
   }

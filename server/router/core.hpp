@@ -12,6 +12,7 @@
 #include "server/router/monitoring/trace_coordinator.hpp"
 #include "server/router/script_watchdog.hpp"
 #include "server/router/shards/shard_coordinator.hpp"
+#include "server/router/slow_leader_detector.hpp"
 #include "server/router/snapshot_scheduler.hpp"
 #include "server/router/urgent_transfer.hpp"
 
@@ -152,6 +153,7 @@ class core {
   script_watchdog scripts_{context_, monitor_};
   snapshot_scheduler snapshots_{context_, state_, replication_.writes, members_, monitor_, disk_};
   flow_control flow_{context_, members_, snapshots_, clients_};
+  slow_leader_detector slow_leader_{context_, members_, snapshots_, flow_};
   memory_guard guard_{context_, state_, snapshots_, clients_, replication_.time, members_};
   shard_coordinator shards_{context_, state_, members_, monitor_, disk_, replication_.time, clients_};
 

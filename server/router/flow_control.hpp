@@ -29,6 +29,10 @@ class flow_control {
       exchange_progress();
   }
   instant next_deadline() const { return is_asking() ? next_request_at_ : never; }
+  /// Whether this node is too slow for the bulk writes of any node, including its own.
+  bool is_too_slow() const { return is_too_slow_; }
+  /// For how long one member may keep the others waiting: three quarters of an election timeout.
+  duration max_wait() const { return context_.setup.options.max_staleness * 3 / 4; }
   /// The name of the member that the counted writes wait for; empty unless a client has just waited.
   std::string pacing_member() const;
 
@@ -58,6 +62,7 @@ class flow_control {
   cluster::progress_report progress_;        ///< see `own_progress`
   log_index reported_;                       ///< to the listeners
   std::optional<duration> least_round_trip_; ///< to any peer, ever
+  bool is_too_slow_ = false;
 };
 
 } // namespace troupe::router

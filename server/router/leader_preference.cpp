@@ -55,8 +55,6 @@ std::string local_problem(const resp::cluster_status::member& node) {
 } // namespace
 
 void leader_preference::check(const resp::cluster_status& status, wall_time log_time) {
-  for (const auto& node : status.members)
-    update_penalty(node);
   std::map<std::string, instant> healthy;
   for (const auto& node : status.members)
     if (health_problem(node, status).empty())
@@ -96,12 +94,12 @@ bool leader_preference::is_fit(const member& node, const resp::cluster_status& s
   return health_problem(node, status).empty() && remaining_penalty(node) == duration::zero();
 }
 
-raft::leader_fitness leader_preference::fitness(const resp::node_status& status) const {
+raft::leader_fitness leader_preference::fitness(const resp::node_status& status, bool is_slow_leader) const {
   const auto& members = status.cluster.members;
   // A load can be too short to count as a condition.
   const bool hands_over =
       status.cluster.condition.leadership() == leader_rule::hands_over || context_.state.loading();
-  raft::leader_fitness result{.is_unfit = hands_over, .is_loading = hands_over};
+  raft::leader_fitness result{.is_unfit = hands_over, .is_loading = hands_over || is_slow_leader};
   for (const auto& node : status.cluster.endpoints) {
     const auto known = std::ranges::find(members, node.id, &member::id); // none is, until the data is loaded
     if (node.id == status.cluster.id) // Raft has its own backoff in place of the penalty
@@ -169,7 +167,7 @@ std::string leader_preference::obstacle(std::string_view name, const resp::clust
   if (auto problem = health_problem(*node, status); !problem.empty())
     return problem;
   if (const auto wait = remaining_penalty(*node); wait > wait.zero())
-    return fmt::format("must wait {} s, because it has committed too slowly as the leader",
+    return fmt::format("must wait {} s, because it has been too slow as the leader",
                        ceil<seconds>(wait).count());
   const auto preference = preference_in(context_.state);
   if (const auto end = std::max(preference.pause_end(), preference.backoff_end(name)); log_time < end)

@@ -21,10 +21,13 @@ class leader_preference {
   /// Records which nodes are healthy, and on the leader proposes a transfer if one is due. Call once per
   /// second.
   void check(const resp::cluster_status& status, wall_time log_time);
+  /// Adopts a node's report that it has been too slow as the leader. Call before `is_fit`.
+  void update_penalty(const resp::cluster_status::member& node);
   /// Whether a node should be chosen as the next leader.
   bool is_fit(const resp::cluster_status::member& node, const resp::cluster_status& status) const;
   /// Summarizes that for Raft. Precondition: `is_fit_to_lead` is set in the status.
-  raft::leader_fitness fitness(const resp::node_status& status) const;
+  /// @param is_slow_leader  this node must hand over, but only to a fit one
+  raft::leader_fitness fitness(const resp::node_status& status, bool is_slow_leader) const;
   /// Says why the leader is not the preferred one. Empty if it is, or if there is no leader or no preference.
   std::string explain(const resp::cluster_status& status, wall_time log_time) const;
   /// Makes all nodes prove their health again: the last leader may have stepped down because it has stalled.
@@ -38,15 +41,14 @@ class leader_preference {
  private:
   using member = resp::cluster_status::member;
 
-  /// How long a node is passed over, because it has led and committed too slowly. As a follower it sends
-  /// little, and looks healthy.
+  /// How long a node is passed over, because it has led and committed or applied too slowly. As a follower
+  /// it has less to do, and may look healthy.
   struct penalty {
     term_number term; ///< of the last time
     duration length{0};
     instant end;
   };
 
-  void update_penalty(const member& node);
   duration remaining_penalty(const member& node) const;
   std::string session_of(const member& node) const;
   std::string health_problem(const member& node, const resp::cluster_status& status) const;

@@ -19,13 +19,13 @@ constexpr duration max_small_wait = 3 * window_time, max_large_wait = max_small_
 
 class bulk_run {
  public:
-  bulk_run(server_cluster& cluster, bulk_obstacle obstacle, random_source& rng)
-      : cluster_(cluster), obstacle_(obstacle), rng_(rng) {}
+  bulk_run(server_cluster& cluster, bulk_obstacle obstacle, bulk_victim victim, random_source& rng)
+      : cluster_(cluster), obstacle_(obstacle), victim_(victim), rng_(rng) {}
 
   std::vector<std::string> run() {
     cluster_.run_for(4s); // the nodes forget the commit times and the slowness of earlier faults
-    const auto origin = rng_.pick(cluster_.ids());
-    const auto faulty = choose_faulty(origin);
+    const auto faulty = choose_faulty();
+    const auto origin = pick_other_than(faulty);
     add_clients(origin, faulty);
     if (obstacle_ == bulk_obstacle::snapshot)
       begin_snapshot(rng_.pick(cluster_.ids()));
@@ -33,7 +33,7 @@ class bulk_run {
       begin_slow_snapshot(origin, faulty);
     send_job(origin);
     if (obstacle_ == bulk_obstacle::slow_snapshot)
-      cluster_.set_storage_latency(faulty, 0ms);
+      set_storage_latency(faulty, 0ms);
     for (const auto node : cluster_.ids())
       cluster_.set_apply_rate(node, 0);
     return std::move(violations_);
@@ -48,31 +48,48 @@ class bulk_run {
     instant sent_at = never;
   };
 
-  replica_id choose_faulty(replica_id origin) {
-    auto followers = cluster_.ids();
-    std::erase(followers, origin);
-    std::erase(followers, cluster_.elect());
-    const bool has_fault =
-        obstacle_ == bulk_obstacle::slow_follower || obstacle_ == bulk_obstacle::slow_snapshot;
-    return has_fault ? rng_.pick(followers) : no_replica;
+  replica_id pick_other_than(replica_id node) {
+    auto others = cluster_.ids();
+    std::erase(others, node);
+    return rng_.pick(others);
+  }
+
+  replica_id choose_faulty() {
+    const auto leader = cluster_.elect();
+    if (obstacle_ != bulk_obstacle::slow_applying && obstacle_ != bulk_obstacle::slow_snapshot)
+      return no_replica;
+    return victim_ == bulk_victim::follower ? pick_other_than(leader) : leader;
+  }
+
+  void set_storage_latency(replica_id faulty, duration latency) {
+    for (const auto node : victim_ == bulk_victim::all ? cluster_.ids() : std::vector{faulty})
+      cluster_.set_storage_latency(node, latency);
   }
 
   /// The origin is the fastest node, so the others would get a backlog.
   void add_clients(replica_id origin, replica_id faulty) {
-    const auto slow = obstacle_ == bulk_obstacle::slow_follower ? faulty : no_replica;
+    const auto slow = obstacle_ == bulk_obstacle::slow_applying ? faulty : no_replica;
     const auto least_rate = static_cast<double>(window()) / in_seconds(window_time);
+    const auto max_wait = victim_ == bulk_victim::follower ? max_small_wait : max_large_wait;
     for (const auto node : cluster_.ids()) {
       const auto factor = node == slow ? 0.1 : node == origin ? 1.6 : rng_.bernoulli(0.5) ? 1 : 1.3;
       cluster_.set_apply_rate(node, static_cast<std::uint64_t>(least_rate * factor));
-      if (node != faulty)
-        for (const auto* const name : {"GET", "DEL"})
-          add_client(node, wire::encode(command{name, "bulk:small"}));
+      if (node == faulty)
+        continue;
+      add_client(node, wire::encode(command{"GET", "bulk:small"}), max_wait);
+      if (victim_ != bulk_victim::all)
+        add_client(node, wire::encode(command{"DEL", "bulk:small"}), max_wait);
     }
-    if (obstacle_ != bulk_obstacle::snapshot) // it would wait for a healthy node's snapshot, like the job
+    if (victim_ == bulk_victim::leader) // a script needs the leader's state
+      add_client(origin,
+                 wire::encode(command{"EVAL", "return redis.call('DEL', KEYS[1])", "1", "bulk:small"}),
+                 max_wait);
+    // Like the job, this client would wait for the snapshot of a node that is no slower than the others.
+    if (obstacle_ != bulk_obstacle::snapshot && victim_ != bulk_victim::all)
       add_client(origin, deletion(cluster_.settings().write_window.allowance), max_large_wait);
   }
 
-  void add_client(replica_id node, std::string request, duration max_wait = max_small_wait) {
+  void add_client(replica_id node, std::string request, duration max_wait) {
     clients_.push_back({node, sockets_.connect(node), std::move(request), max_wait});
   }
 
@@ -91,7 +108,7 @@ class bulk_run {
   void begin_slow_snapshot(replica_id origin, replica_id node) {
     store_keys(30);
     cluster_.run_for(1s);
-    cluster_.set_storage_latency(node, 200ms);
+    set_storage_latency(node, 200ms);
     cluster_.execute({"BGSAVE"}, node);
     for (int key = 0; key < 4; ++key)
       cluster_.execute({"SETRANGE", fmt::format("bulk:new:{}", key), "16000", "x"}, origin);
@@ -117,7 +134,8 @@ class bulk_run {
         pending += 2;
       }
     }
-    const auto limit = obstacle_ == bulk_obstacle::snapshot ? 60s : 2s + 2 * windows_per_job * window_time;
+    const bool waits_for_disks = obstacle_ == bulk_obstacle::snapshot || victim_ == bulk_victim::all;
+    const auto limit = waits_for_disks ? 60s : 2s + 2 * windows_per_job * window_time;
     for (const auto deadline = cluster_.now() + limit; pending > 0 && violations_.empty();) {
       poll_other_clients();
       cluster_.run_for(20ms);
@@ -135,7 +153,9 @@ class bulk_run {
 
   void poll_other_clients() {
     for (auto& client : clients_) {
-      if (client.sent_at == never || !sockets_.receive(client.socket).empty()) {
+      if (const auto reply = sockets_.receive(client.socket); reply.starts_with('-')) {
+        violations_.push_back("no client fails for a bulk job: one gets " + reply);
+      } else if (client.sent_at == never || !reply.empty()) {
         sockets_.send(client.socket, client.request);
         client.sent_at = cluster_.now();
       } else if (cluster_.now() > client.sent_at + client.max_wait && violations_.empty()) {
@@ -150,6 +170,7 @@ class bulk_run {
 
   server_cluster& cluster_;
   bulk_obstacle obstacle_;
+  bulk_victim victim_;
   random_source& rng_;
   virtual_sockets& sockets_ = cluster_.sockets();
   std::vector<other_client> clients_;
@@ -158,8 +179,9 @@ class bulk_run {
 
 } // namespace
 
-std::vector<std::string> check_bulk_job(server_cluster& cluster, bulk_obstacle obstacle, random_source& rng) {
-  return bulk_run(cluster, obstacle, rng).run();
+std::vector<std::string> check_bulk_job(server_cluster& cluster, bulk_obstacle obstacle, bulk_victim victim,
+                                        random_source& rng) {
+  return bulk_run(cluster, obstacle, victim, rng).run();
 }
 
 std::vector<std::string> check_windows_are_empty(server_cluster& cluster) {

@@ -126,10 +126,14 @@ class server_driver final : public cluster_driver {
       return check_short_memory(cluster_, rng);
     if (!suits_bulk_job() || !rng.bernoulli(0.25))
       return {};
+    using enum bulk_victim;
     if (cluster_.settings().snapshot_chunk_bytes < 1'000 && rng.bernoulli(0.5))
-      return check_bulk_job(cluster_, bulk_obstacle::slow_snapshot, rng);
-    return check_bulk_job(cluster_, rng.bernoulli(0.3) ? bulk_obstacle::slow_follower : bulk_obstacle::none,
-                          rng);
+      return check_bulk_job(cluster_, bulk_obstacle::slow_snapshot,
+                            rng.pick(std::vector{follower, leader, all}), rng);
+    if (rng.bernoulli(0.5))
+      return check_bulk_job(cluster_, bulk_obstacle::slow_applying, rng.pick(std::vector{follower, leader}),
+                            rng);
+    return check_bulk_job(cluster_, bulk_obstacle::none, follower, rng);
   }
 
   void verify(run_result& result) override {

@@ -19,7 +19,8 @@ def pytest_addoption(parser):
     group = parser.getgroup("troupe", "the size of Troupe's tests; the scripts' --help explains them")
     for name, default in {"seconds": 60.0, "interval": 0.6, "faults": 0, "runs": 1, "slots": 0, "maxmemory": "100mb",
                           "node-size": 400, "combinations": "sample", "kills": 50, "pauses": 10, "rate": 100.0,
-                          "queues": "sidekiq celery", "transfers": 0, "restarts": 0, "workers": 0, "generated": 4}.items():
+                          "queues": "sidekiq celery", "transfers": 0, "restarts": 0, "slow-leaders": 0, "workers": 0,
+                          "generated": 4}.items():
         group.addoption(f"--{name}", type=type(default), default=default)
     group.addoption("--through", choices=["haproxy", "sticky-haproxy", "sentinel"], default="haproxy")
     group.addoption("--generated-seed", type=int, action="append")

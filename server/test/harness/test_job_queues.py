@@ -16,8 +16,11 @@ import sys
 import threading
 import time
 
+from client import command
 from cluster import ROOT
 from node import Process, Server
+from troubles.faults import MB, SlowDisk
+from troubles.trial import LARGE_VALUES, store_random_values
 
 APPS = ROOT / "server/test/clients/job_queues"
 RUBY = os.environ.get("RUBY", "ruby")
@@ -55,11 +58,11 @@ LIBRARIES = {
 
 
 def start_behind_proxy(cluster, is_sticky):
-    """Starts three nodes with the default settings. Returns the environment that leads through the HAProxy of the recipe."""
+    """Starts the three nodes. Returns the environment that leads through the HAProxy of the recipe."""
     file = cluster.directory / "haproxy.cfg"
     proxy = Server(cluster, "haproxy", [shutil.which("haproxy") or "/usr/sbin/haproxy", "-f", file])
     text = (ROOT / "server/deploy/haproxy.cfg").read_text().replace("bind :6379", f"bind {proxy.address}")
-    for name, node in zip(["alpha", "beta", "gamma"], cluster.add_group("a")):
+    for name, node in zip(["alpha", "beta", "gamma"], cluster.nodes):
         http_port = cluster.reserve_port()
         node.arguments += ["--http-port", http_port]
         text = text.replace(f"{name}.example.com:6379", f"{node.address} port {http_port}")
@@ -71,8 +74,8 @@ def start_behind_proxy(cluster, is_sticky):
 
 
 def start_with_sentinel(cluster):
-    """Starts three nodes with Sentinel ports. Returns the environment that names those."""
-    ports = {node: cluster.reserve_port() for node in cluster.add_group("a")}
+    """Starts the three nodes with Sentinel ports. Returns the environment that names those."""
+    ports = {node: cluster.reserve_port() for node in cluster.nodes}
     for node, port in ports.items():
         node.arguments += ["--sentinel-port", port]
     cluster.start(cluster.nodes)
@@ -175,7 +178,20 @@ def await_work(cluster, queues):
         cluster.wait(f"{queue.name} to run jobs", lambda: queue.count_runs() >= before + 10)
 
 
-def inject(cluster, kind, victim, seconds):
+def slow_down(cluster, leader, disk):
+    """Writes make the leader's snapshot due, so it stops applying. That lasts until it has closed its workers."""
+    disk.set(bytes_per_second=3 * MB)
+    leader.call("BGSAVE", "SCHEDULE")
+    with leader.connect() as writer, contextlib.suppress(OSError):  # with Sentinel, the handover closes the connection
+        writer.send([command("SETRANGE", f"sparse{n}", MB, "x") for n in range(20)] + [command("DEL", *(f"sparse{n}" for n in range(20)))])
+        cluster.wait("the handover", lambda: leader.info("raft_leader") not in ("", leader.name))
+    time.sleep(6)
+    disk.set()
+
+
+def inject(cluster, kind, victim, seconds, disks):
+    if kind == "slow leader":
+        return slow_down(cluster, victim, disks[victim])
     if kind == "transfer from":
         return cluster.make_leader(cluster.random.choice([node for node in cluster.nodes if node is not victim]))
     {"kill": victim.kill, "restart": victim.stop, "pause": victim.pause}[kind]()
@@ -183,20 +199,21 @@ def inject(cluster, kind, victim, seconds):
     victim.resume() if kind == "pause" else victim.start()
 
 
-def inject_faults(cluster, queues, options):
+def inject_faults(cluster, queues, options, disks):
     """Returns the time and a description of each."""
     random, injected = cluster.random, []
     faults = [("kill", 0.5)] * options.kills + [("restart", 0)] * options.restarts + [("transfer from", 0)] * options.transfers
     faults += [("pause", LONG_PAUSE_SECONDS if number % 2 == 0 else random.uniform(1, 6)) for number in range(options.pauses)]
+    faults += [("slow leader", 0)] * options.slow_leaders
     random.shuffle(faults)
     for number, (kind, seconds) in enumerate(faults):
         await_work(cluster, queues)
         time.sleep(random.uniform(0.5, 1.5))  # the other workers return too
-        victim = (cluster.leader(cluster.nodes) if number % 2 == 0 or kind == "transfer from" or options.through == "sentinel"
+        victim = (cluster.leader(cluster.nodes) if number % 2 == 0 or kind in ("transfer from", "slow leader") or options.through == "sentinel"
                   else max(cluster.nodes, key=lambda node: node.call("CLIENT", "LIST").count(b" cmd=b")))
         injected.append((time.time(), f"{kind} {victim} (port {victim.port})" + (f" for {seconds:.1f} s" if seconds else "")))
         cluster.note(injected[-1][1])
-        inject(cluster, kind, victim, seconds)
+        inject(cluster, kind, victim, seconds, disks)
         cluster.wait("three voters", lambda: all(node.has_voters(3) and node.call("DBSIZE") >= 0 for node in cluster.nodes))
     return injected
 
@@ -228,8 +245,8 @@ def explain_losses(cluster, queues, faults):
 
 def report(options, queues, seconds):
     results = {queue.name: queue.result() for queue in queues}
-    print(f"{options.kills} kills, {options.pauses} pauses, {options.transfers} transfers and {options.restarts} restarts",
-          f"in {seconds:.0f} s, through {options.through},", "without" if options.without_redelivery else "with", "redeliver-pops")
+    print(f"{options.kills} kills, {options.pauses} pauses, {options.transfers} transfers, {options.restarts} restarts",
+          f"and {options.slow_leaders} slow leaders in {seconds:.0f} s, through {options.through},", "without" if options.without_redelivery else "with", "redeliver-pops")
     print(f"{'':18}", *(f"{column:>15}" for column in [*results[queues[0].name], "worker-exits"]))
     for queue in queues:
         print(f"{queue.name:18}", *(f"{count:15}" for count in [*map(len, results[queue.name].values()), queue.worker_exits]))
@@ -240,16 +257,19 @@ def test_the_store_loses_no_job(cluster, options):
     assert set(names) <= LIBRARIES.keys(), "unknown queue; see server/scripts/job-queues --help"
     assert options.through != "sentinel" or all(LIBRARIES[name].has_sentinel for name in names), "a queue needs HAProxy"
     cluster.wait_seconds = 120
+    disks = {node: SlowDisk(node) for node in cluster.add_group("a") if options.slow_leaders}
     route = (start_with_sentinel(cluster) if options.through == "sentinel"
              else start_behind_proxy(cluster, is_sticky=options.through == "sticky-haproxy"))
     if not options.without_redelivery:
         cluster.nodes[0].call("CONFIG", "SET", "redeliver-pops", " ".join({LIBRARIES[name].pattern for name in names}))
+    if options.slow_leaders:
+        store_random_values(cluster.leader(cluster.nodes), LARGE_VALUES)
     queues = [Queue(name, cluster, route, options) for name in names]
     for queue in queues:
         cluster.wait(f"the first job of {queue.name}", lambda: queue.reported("ran"))
     with supervised(queues):
         began = time.monotonic()
-        faults = inject_faults(cluster, queues, options)
+        faults = inject_faults(cluster, queues, options, disks)
         seconds = time.monotonic() - began
         settle(cluster, queues)
     explain_losses(cluster, queues, faults)

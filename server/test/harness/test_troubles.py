@@ -7,14 +7,16 @@ import time
 
 import pytest
 
-from bulk_jobs import SmallClient, members, pipe, reader_and_writer_on, running
+from bulk_jobs import Job, SmallClient, members, pipe, reader_and_writer_on, running
 from client import bulks, command
+from node import Process
 from survival.disturbances import save
 from test_conditions import await_condition, await_condition_to_end
 from test_flow_control import REQUEST_TIMEOUT
 from test_reload import MIB, fill, limit
+from troubles.clients import Medium, Reader, Script
 from troubles.faults import MB, SlowDisk
-from troubles.trial import store_random_values
+from troubles.trial import LARGE_VALUES, overwrite_random_values, store_random_values
 
 
 def start(cluster, *arguments, size=None):
@@ -121,6 +123,70 @@ def test_an_endless_job_lets_snapshots_finish_in_bounded_memory_and_log(cluster,
             assert time.monotonic() < began + 180, f"too few snapshots: {snapshots}"
     cluster.say(f"the longest wait: {(longest := max(max(client.waits) for client in clients)):.2f} s")
     assert longest < REQUEST_TIMEOUT
+
+
+# ---- A slow leader
+
+
+def count_handovers(group):
+    return sum(node.output().count("applied entries too slowly") for node in group)
+
+
+def overwrite_beside_snapshot(cluster, leader, follower, slow_disks, kind, seconds):
+    """Clients write 3 MB/s within their allowances, and a job as much as it may, while the leader takes a snapshot. Returns the
+    longest wait of a client of this kind."""
+    store_random_values(follower, LARGE_VALUES)
+    save(cluster, leader.group)
+    cluster.make_leader(leader)
+    for disk in slow_disks:
+        disk.set(bytes_per_second=12 * MB)
+    with running(cluster, [each(follower, None, n) for n, each in enumerate([kind, Medium, Medium, Medium])]) as clients:
+        leader.call("BGSAVE", "SCHEDULE")
+        overwrite_random_values(follower, seconds)
+    cluster.say(f"the longest wait: {clients[0].longest_wait:.2f} s, with {count_handovers(leader.group)} handovers")
+    assert not any(client.errors for client in clients)
+    return clients[0].longest_wait
+
+
+@pytest.mark.large
+@pytest.mark.alone
+@pytest.mark.parametrize("is_preferred", [False, True])
+def test_a_leader_with_a_slow_snapshot_hands_over_once_and_no_script_waits(cluster, is_preferred):
+    (leader, follower, _), disks = start(cluster, *["--preferred-leaders=a1"] * is_preferred)
+    assert overwrite_beside_snapshot(cluster, leader, follower, disks[:1], Script, seconds=45 if is_preferred else 15) < 2
+    assert count_handovers(leader.group) == 1 and cluster.leader(leader.group) is not leader
+
+
+@pytest.mark.large
+@pytest.mark.alone
+def test_on_equally_slow_disks_no_read_waits_and_leadership_does_not_circle(cluster):
+    (leader, follower, _), disks = start(cluster)
+    assert overwrite_beside_snapshot(cluster, leader, follower, disks, Reader, seconds=60) < 2
+    assert all(count_handovers([node]) <= 1 for node in leader.group) and count_handovers(leader.group) < 3
+
+
+@pytest.mark.large
+@pytest.mark.alone
+def test_a_slow_leader_hands_over_to_the_previous_release(cluster, old_release):
+    leader, follower, other = group = cluster.add_group("a")
+    follower.programs = other.programs = old_release
+    disk = SlowDisk(leader)
+    cluster.start(group)
+    assert overwrite_beside_snapshot(cluster, leader, follower, [disk], Script, seconds=15) < 2
+    assert cluster.leader(group) is not leader
+
+
+@pytest.mark.large
+@pytest.mark.alone
+@pytest.mark.parametrize("busy_loops", [0, 6])
+def test_bulk_jobs_cause_no_handover_on_an_idle_host_and_no_circle_on_a_busy_one(cluster, busy_loops):
+    group = start(cluster)[0]
+    for n in range(busy_loops):
+        Process(cluster, f"loop{n}", ["sh", "-c", "while :; do :; done"]).start()
+    for name, origin in itertools.product(["sessions", "documents", "members", "scripts"], group[:2]):
+        Job(name, cluster.directory, scale=0.2 if busy_loops else 0.5).run(origin)
+    cluster.say(f"{count_handovers(group)} handovers")
+    assert count_handovers(group) <= (2 if busy_loops else 0)
 
 
 # ---- A halted node

@@ -75,6 +75,16 @@ TEST_CASE_FIXTURE(tracker_fixture,
   CHECK(paced() == 200);
 }
 
+TEST_CASE_FIXTURE(tracker_fixture, "pace: a leader that is too slow is left out once it has handed over") {
+  set_leader(slow);
+  run(10s, true);
+  CHECK(paced() == 50);
+  CHECK(is_too_slow(slow));
+  set_leader(fast);
+  run(10ms, true);
+  CHECK(paced() == 100);
+}
+
 TEST_CASE_FIXTURE(tracker_fixture, "pace: a member keeps pacing while its snapshot advances") {
   snapshotting = slow;
   run(10s, true);

@@ -14,6 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using testkit::chaos::bulk_obstacle;
+using testkit::chaos::bulk_victim;
 
 const std::vector<std::string> none;
 constexpr resp::window_limits small_window{1'000, 16'000, 32'000};
@@ -57,17 +58,31 @@ struct paced_cluster : server_fixture {
 } // namespace
 
 TEST_CASE("bulk job: small requests are answered promptly, whatever slows the job") {
-  for (const auto obstacle : {bulk_obstacle::none, bulk_obstacle::slow_follower, bulk_obstacle::snapshot,
-                              bulk_obstacle::slow_snapshot})
+  using enum bulk_obstacle;
+  using enum bulk_victim;
+  for (const auto& fault : {std::pair(none, follower),
+                            {snapshot, follower},
+                            {slow_applying, follower},
+                            {slow_applying, leader},
+                            {slow_snapshot, follower},
+                            {slow_snapshot, leader},
+                            {slow_snapshot, all}})
     for (std::uint64_t seed = 1; seed <= 3; ++seed) {
-      INFO("obstacle ", static_cast<int>(obstacle), ", seed ", seed);
-      server_fixture cluster({.seed = seed,
+      const auto obstacle = fault.first;
+      const auto victim = fault.second;
+      INFO("obstacle ", static_cast<int>(obstacle), ", victim ", static_cast<int>(victim), ", seed ", seed);
+      server_fixture cluster({.replicas = seed == 3 && victim != follower ? 5U : 3U,
+                              .seed = seed,
                               .server = {.snapshot_after_bytes = 64 << 20,
                                          .snapshot_chunk_bytes = 200,
                                          .write_window = small_window},
                               .storage_latency = 10ms});
+      const auto first_term = cluster.core(cluster.elect()).term();
       random_source rng(seed, 0);
-      CHECK(fmt::to_string(fmt::join(testkit::chaos::check_bulk_job(cluster, obstacle, rng), "; ")) == "");
+      const auto violations = testkit::chaos::check_bulk_job(cluster, obstacle, victim, rng);
+      CHECK(fmt::to_string(fmt::join(violations, "; ")) == "");
+      const auto handovers = cluster.core(cluster.elect()).term().value - first_term.value;
+      CHECK(handovers <= (victim == follower ? 0 : 1));
     }
 }
 

@@ -152,7 +152,7 @@ TEST_CASE_FIXTURE(slow_fixture,
     crash(head);
     start(head);
     CHECK_FALSE(run_until([this] { return leads(head); }, now() + penalty - 15s));
-    CHECK(call(first, "INFO raft").find("it has committed too slowly as the leader") != std::string::npos);
+    CHECK(call(first, "INFO raft").find("it has been too slow as the leader") != std::string::npos);
     REQUIRE(run_until([this] { return leads(head); }, now() + 1min));
   }
 }
