@@ -3,20 +3,33 @@
 namespace troupe::router {
 
 bool slow_leader_detector::update() {
-  const bool has_backlog = context_.is_leader() && !context_.is_up_to_date();
-  backlog_since_ = has_backlog ? std::min(backlog_since_, context_.now()) : never;
-  const bool is_slow = context_.is_leader() && holds_up_clients();
+  if (context_.is_leader() && !context_.is_up_to_date())
+    track_backlog();
+  else
+    backlog_.reset();
+  const bool is_slow = context_.is_leader() && (flow_.is_too_slow() || is_backlog_overdue());
   if (is_slow)
     blamed_until_ = context_.now() + context_.config.request_timeout;
   return std::exchange(is_slow_, is_slow) != is_slow;
 }
 
-/// A backlog alone proves nothing, because an entry may take long on every node.
-bool slow_leader_detector::holds_up_clients() const {
-  const bool has_old_backlog = backlog_since_ != never && context_.now() >= backlog_since_ + flow_.max_wait();
-  return flow_.is_too_slow() ||
-         (has_old_backlog &&
-          (snapshots_.pauses_applying() || members_.condition() == cluster::member_condition::lagging));
+void slow_leader_detector::track_backlog() {
+  if (!backlog_)
+    backlog_ = {.since = context_.now()};
+  if (context_.state.applied() < backlog_->applied_by_peer)
+    return;
+  backlog_->peer_ahead_since = context_.now();
+  for (const auto& [id, peer] : members_.peers())
+    backlog_->applied_by_peer = std::max(backlog_->applied_by_peer, peer.report.applied);
+}
+
+/// The age of a backlog alone proves nothing, because an entry may take long on every node. A peer's report
+/// does, but can be a second away.
+bool slow_leader_detector::is_backlog_overdue() const {
+  if (!backlog_)
+    return false;
+  const auto since = snapshots_.pauses_applying() ? backlog_->since : backlog_->peer_ahead_since;
+  return context_.now() >= since + flow_.max_wait();
 }
 
 void slow_leader_detector::before_role_change(replica_id new_leader) {

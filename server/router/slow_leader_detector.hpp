@@ -21,13 +21,21 @@ class slow_leader_detector {
   void before_role_change(replica_id new_leader);
 
  private:
-  bool holds_up_clients() const;
+  /// Describes the committed entries that this leader has not applied.
+  struct backlog {
+    instant since;
+    log_index applied_by_peer{};
+    instant peer_ahead_since{}; ///< when this node learned of `applied_by_peer`, if it has not reached that
+  };
+
+  void track_backlog();
+  bool is_backlog_overdue() const;
 
   const context& context_;
   member_table& members_;
   const snapshot_scheduler& snapshots_;
   const flow_control& flow_;
-  instant backlog_since_ = never; ///< while this node leads, and has committed entries to apply
+  std::optional<backlog> backlog_;
   instant blamed_until_; ///< a transfer stops the writes, so a slow leader can catch up before it ends
   bool is_slow_ = false;
 };

@@ -88,7 +88,7 @@ TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: it hands over if it lags be
     send_job(other, 1);
     run_for(10ms);
   }
-  CHECK(longest_wait(read_request, 10s) < in_seconds(settings().timeouts.request));
+  CHECK(longest_wait(script, 10s) < max_wait);
   CHECK(handovers() == 1);
 }
 
