@@ -1,6 +1,10 @@
 # The procedures are in server/docs/kubernetes.md, server/docs/kubernetes-backups.md and
 # server/docs/kubernetes-shards.md.
 
+# An upgrade cannot change these. Objects are named RELEASE-NAME, and NAME is also the label app.kubernetes.io/name.
+nameOverride: "" # replaces NAME; default: troupe, or the alias in a parent chart
+fullnameOverride: "" # replaces RELEASE-NAME
+
 # 3 to 7 nodes; the chart adds and removes the members. 0 stops the pods and removes no member.
 replicas: 3
 
@@ -45,7 +49,7 @@ service:
   loadBalancerSourceRanges: []
 
 # Only the nodes may then reach the peer port. The lists have the form of a NetworkPolicy's `from`; an empty one admits
-# nobody but the release's own pods.
+# nobody but this chart's own pods.
 networkPolicy:
   enabled: false
   clients: [{podSelector: {}}] # default: the pods of this namespace

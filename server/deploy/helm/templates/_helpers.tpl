@@ -3,9 +3,24 @@ A group is one Raft cluster: a StatefulSet with its disruption budget, volumes a
 "takes a group" is called with `dict "root" $ "group" NAME`. The others take the root context.
 */}}
 
-{{/* At most 45 characters, so that the CronJob's name has at most 52. */}}
+{{/* Tells this chart's pods from others of the release. In a dependency with an alias, `.Chart.Name` is the alias. */}}
+{{- define "troupe.appName" -}}
+{{- .Values.nameOverride | default .Chart.Name | lower | replace "_" "-" | trunc 30 | trimAll "-" -}}
+{{- end }}
+
+{{/*
+The beginning of the names of all objects. At most 45 characters, so that the CronJob's name has at most 52. An alias is
+never omitted or cut off, because two of them would then have one name.
+*/}}
 {{- define "troupe.name" -}}
-{{- ternary .Release.Name (print .Release.Name "-troupe") (contains "troupe" .Release.Name) | trunc 45 | trimSuffix "-" -}}
+{{- $app := include "troupe.appName" . }}
+{{- if .Values.fullnameOverride }}
+{{- .Values.fullnameOverride }}
+{{- else if eq $app "troupe" }}
+{{- ternary .Release.Name (print .Release.Name "-troupe") (contains "troupe" .Release.Name) | trunc 45 | trimSuffix "-" }}
+{{- else }}
+{{- .Release.Name | trunc (int (sub 44 (len $app))) | trimSuffix "-" }}-{{ $app }}
+{{- end }}
 {{- end }}
 
 {{/* The names of the groups, separated by spaces. A sharded release has one for each shard. */}}
@@ -17,19 +32,15 @@ A group is one Raft cluster: a StatefulSet with its disruption budget, volumes a
 {{- end }}
 {{- end }}
 
+{{/* The labels of an object. `commonLabels` cannot replace those that selectors rely on. */}}
 {{- define "troupe.labels" -}}
-app.kubernetes.io/name: troupe
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-{{- with .Values.commonLabels }}
-{{ toYaml . }}
-{{- end }}
+{{- $defaults := dict "app.kubernetes.io/version" .Chart.AppVersion "app.kubernetes.io/managed-by" .Release.Service }}
+{{- merge (include "troupe.releaseSelector" . | fromYaml) .Values.commonLabels $defaults | toYaml }}
 {{- end }}
 
-{{/* Selects all pods of the release. */}}
+{{/* Selects all pods of this chart in the release. */}}
 {{- define "troupe.releaseSelector" -}}
-app.kubernetes.io/name: troupe
+app.kubernetes.io/name: {{ include "troupe.appName" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 

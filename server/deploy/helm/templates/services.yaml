@@ -30,9 +30,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "troupe.name" . }}-peers
-  labels:
-    {{- include "troupe.labels" . | nindent 4 }}
-    app.kubernetes.io/component: peers
+  labels: {{- set (include "troupe.labels" . | fromYaml) "app.kubernetes.io/component" "peers" | toYaml | nindent 4 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -8,9 +8,11 @@ kind: StatefulSet
 metadata:
   name: {{ $group }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
-  {{- with .Values.restore.backup }}
-  annotations: {troupe/restored: {{ quote . }}}
-  {{- end }}
+  annotations:
+    troupe/chart: {{ quote .Chart.Name }}
+    {{- with .Values.restore.backup }}
+    troupe/restored: {{ quote . }}
+    {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "troupe.name" . }}-peers
