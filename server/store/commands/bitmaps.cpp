@@ -224,6 +224,8 @@ void bitop(command_context& ctx) {
   std::size_t size = 0;
   for (const auto key : ctx.args_from(3))
     size = std::max(size, lookup_string(ctx, key).size());
+  if (size > byte_string::page_bytes)
+    ctx.meter().allow_long_string(allocation_size(size));
   ctx.meter().announce(allocation_size(size));
   auto result = lookup_string(ctx, ctx[3]).copy();
   result.extend(size);

@@ -132,6 +132,8 @@ void copy(command_context& ctx) {
   const auto source = ctx.db().find(ctx[1]);
   const bool is_copied = source && (replace || !target.find(ctx[2]));
   if (is_copied) {
+    if (const auto text = source->value.as<byte_string>(); text && text->size() > byte_string::page_bytes)
+      ctx.meter().allow_long_string(allocation_size(text->size()));
     target.announce_replacement(ctx[2]);
     target.put(ctx[2], source->value.copy(), source->expires_at);
   }

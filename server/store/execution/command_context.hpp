@@ -153,8 +153,10 @@ class write_guard {
   /// The heap grows by pages, and `used_memory` by size classes.
   void announce_growth(std::size_t old_size, std::size_t new_size) {
     const auto bytes = std::max(new_size - old_size, allocation_size(new_size) - allocation_size(old_size));
-    if (bytes > byte_string::page_bytes)
-      meter_.announce_stored(bytes);
+    if (bytes > byte_string::page_bytes) {
+      meter_.allow_long_string(bytes);
+      meter_.announce(bytes);
+    }
   }
   T& open(value& (database::*begin)(std::string_view)) {
     if (!opened_) {

@@ -49,12 +49,11 @@ void meter::check_budget(std::uint64_t used_bytes, std::uint64_t next_bytes) {
     throw command_error{std::string(no_memory_error), true};
 }
 
-void meter::announce_stored(std::uint64_t bytes) {
+void meter::allow_long_string(std::uint64_t bytes) {
   if (bytes <= room_bytes_) {
     room_bytes_ -= bytes;
     max_bytes_ += bytes;
   }
-  announce(bytes);
 }
 
 void meter::check_data_growth(std::uint64_t bytes) {

@@ -32,7 +32,7 @@ class meter {
  public:
   /// A meter that does not run, and accepts everything.
   meter() = default;
-  /// @param room_bytes  how far the data is below `maxmemory`; see `announce_stored`
+  /// @param room_bytes  how far the data is below `maxmemory`; see `allow_long_string`
   meter(const resource_gauges& gauges, const apply_limits& limits, std::uint64_t room_bytes = 0);
 
   /// Call in each iteration of a loop. Checks the heap, and now and then the time.
@@ -44,8 +44,9 @@ class meter {
   void check();
   /// Call before a single allocation that may be large.
   void announce(std::uint64_t bytes);
-  /// Like `announce`, for the growth of a stored string. It may also use the room below `maxmemory`.
-  void announce_stored(std::uint64_t bytes);
+  /// Raises the limit by the bytes that a stored string gains, if the room below `maxmemory` holds them. Call
+  /// it only for a gain of more than a page, so that many short strings stay under the limit.
+  void allow_long_string(std::uint64_t bytes);
   /// Checks how much `used_memory` has grown. A COPY shares its data, but not after a restart.
   void check_data_growth(std::uint64_t bytes);
 

@@ -237,11 +237,46 @@ TEST_CASE("patching a string does not copy its key for each patch") {
 }
 
 TEST_CASE("a long string may use the room below maxmemory") {
+  for (const std::string line :
+       {"SETBIT b 8000000 1", "SETRANGE b 1000000 x", "BITFIELD b SET u8 8000000 1", "BITOP OR b a missing",
+        "BITOP AND b missing a", "BITOP XOR b a a", "BITOP NOT b a", "COPY a b",
+        "EVAL \"return redis.call('copy','a','b')\" 0"}) {
+    INFO(line);
+    keyspace_fixture node;
+    node.run(set_limit("max-request-memory", 100'000));
+    node.run(set_limit("maxmemory", 2'000'000));
+    REQUIRE(node.run("SETBIT a 8000000 1") == "0");
+    CHECK(node.run(line).starts_with("ERR request exceeds max-request-memory"));
+    node.run(set_limit("maxmemory", 0));
+    CHECK(node.run(line).starts_with("ERR request exceeds max-request-memory"));
+    node.run(set_limit("maxmemory", 3'000'000));
+    node.run(line);
+    CHECK(node.run("STRLEN b") == "1000001");
+  }
+}
+
+TEST_CASE("the strings of a request share the room below maxmemory, and other values get none of it") {
   keyspace_fixture node;
+  node.run("SETBIT long 8000000 1");
+  node.run("SETRANGE short 9999 x");
+  node.run("RPUSH list " + repeat("v", 200'000));
   node.run(set_limit("max-request-memory", 100'000));
-  node.run(set_limit("maxmemory", 2'000'000));
-  CHECK(node.run("SETBIT a 8000000 1") == "0");
-  CHECK(node.run("SETBIT b 8000000 1").starts_with("ERR request exceeds max-request-memory"));
+  node.run(set_limit("maxmemory", 3'000'000));
+  arguments short_copies;
+  for (int key = 0; key < 20; ++key)
+    short_copies.push_back(key % 2 == 0 ? fmt::format("COPY short {}", key)
+                                        : fmt::format("BITOP NOT {} short", key));
+  for (const auto& lines :
+       {arguments{"COPY long a", "BITOP NOT b long"}, arguments{"COPY list a"}, short_copies})
+    CHECK(node.run(multi(lines)).starts_with("ERR request exceeds max-request-memory"));
+}
+
+TEST_CASE("COPY needs no room to replace a string of the same length") {
+  keyspace_fixture node;
+  node.run("SETBIT a 8000000 1");
+  node.run("SETBIT b 8000000 0");
+  node.run(set_limit("max-request-memory", 100'000));
+  CHECK(node.run("COPY a b REPLACE") == "1");
 }
 
 TEST_CASE("a Bloom filter of 2^30 bits needs no higher limit if maxmemory has room") {
