@@ -110,6 +110,30 @@ def test_the_same_scripts_stay_cached_as_in_valkey(node, valkey):
     assert scripts_after_eviction(node) == scripts_after_eviction(valkey)
 
 
+# ---- Blocking commands
+
+WAITS_AFTER = {
+    "RPUSH k signal": ["BLPOP k 0", "BRPOP k 0", "BLMPOP 0 1 k LEFT", "BLMOVE k d LEFT LEFT 0", "BRPOPLPUSH k d 0"],
+    "ZADD k 1 signal": ["BZPOPMIN k 0", "BZPOPMAX k 0", "BZMPOP 0 1 k MIN"],
+    "XADD k * f signal": ["XREAD BLOCK 0 STREAMS k $", "XREADGROUP GROUP g c BLOCK 0 STREAMS k >"],
+}
+
+
+def test_a_signal_with_a_long_ttl_wakes_every_blocking_command(cluster):
+    """server/docs/redis.md advises this, because a signal that is deleted at once may wake nobody."""
+    sender, *_ = group = cluster.start(cluster.add_group("a"))
+    for node, push, wait in [(node, push, wait) for node in group for push in WAITS_AFTER for wait in WAITS_AFTER[push]]:
+        sender.call("FLUSHALL")
+        if "GROUP" in wait:
+            sender.call("XGROUP", "CREATE", "k", "g", "$", "MKSTREAM")
+        with node.connect() as waiter, sender.connect() as pusher:
+            waiter_id = waiter.call("CLIENT", "ID")
+            waiter.send([command(*wait.split())])
+            cluster.wait("the client to block", lambda: b" flags=b " in node.call("CLIENT", "LIST", "ID", waiter_id))
+            pusher.pipeline([command(*push.split()), command("EXPIRE", "k", 60)])
+            assert "signal" in str(waiter.link.read_response()), wait
+
+
 # ---- Clients that do not read their replies
 
 @pytest.mark.parametrize("uses_tls", [False, True])
