@@ -111,17 +111,24 @@ bool memory_guard::is_fragmented() {
           shortage_->used_bytes + shortage_->gap_bytes > budget_.data_capacity() / 8 * 7);
 }
 
-/// Whether the data that is still to come clearly cannot fit. The node then halts while it has most of its
+/// Whether the data that is still to come clearly cannot fit. The node then halts while it has much of its
 /// reserve, which Raft needs for the entries that arrive meanwhile.
 bool memory_guard::is_hopeless() const {
-  if (budget_.level() == store::memory_level::ok)
+  using enum store::memory_level;
+  if (budget_.level() == ok)
     return false;
   const auto held = state_.loading()
                         ? static_cast<std::uint64_t>(std::max<std::int64_t>(loaded_heap_bytes_, 0))
                         : data_bytes();
-  const auto all = std::max(data_bytes(), members_.peer_data_bytes());
-  return all - all / 8 > std::max(held, budget_.data_capacity()) &&
-         budget_.level_after(all - held) == store::memory_level::exhausted;
+  const auto all = all_data_bytes();
+  const auto most = all - all / 8;
+  if (most <= held)
+    return false;
+  if (most > budget_.data_capacity())
+    return budget_.level_after(all - held) == exhausted;
+  // Other processes hold at least half of a reserve, and the data cannot fit until they free it.
+  return budget_.own_level() == ok && budget_.level() >= critical &&
+         budget_.level_after(most - held) == exhausted;
 }
 
 void memory_guard::carry_out(memory_decision decision) {
@@ -135,6 +142,24 @@ void memory_guard::carry_out(memory_decision decision) {
 
 void memory_guard::halt() {
   pause_ = memory_pause::halted;
+  const bool are_others_to_blame = !is_exhausted_alone() && !should_abandon_keys();
+  are_others_to_blame ? report_other_processes() : report_need();
+}
+
+void memory_guard::report_other_processes() {
+  if (context_.now() < next_warning_line_at_)
+    return;
+  next_warning_line_at_ = context_.now() + std::chrono::minutes(1);
+  context_.host.log(
+      actors::log_level::warning,
+      fmt::format("out of memory, because other processes of its control group hold a part: this node is "
+                  "halted. It applies no entry after index {}, but still stores them and votes. It resumes "
+                  "when they free their memory. If they need it, restart the node with a higher limit",
+                  state_.applied().value));
+}
+
+/// Tells the peers and the log how much memory the data needs.
+void memory_guard::report_need() {
   members_.raise_peak(data_bytes());
   if (context_.now() < next_error_line_at_)
     return;
@@ -177,20 +202,29 @@ std::uint64_t memory_guard::data_bytes() const {
   return static_cast<std::uint64_t>(factor * static_cast<double>(load->snapshot->data->size()));
 }
 
+/// The memory that all data takes, here or on a peer. The beginning of a snapshot can be unlike its rest, so
+/// `data_bytes` counts only once the loaded part has filled the node up to its reserve.
+std::uint64_t memory_guard::all_data_bytes() const {
+  const bool is_too_early = state_.loading() && budget_.own_level() == store::memory_level::ok;
+  return std::max(is_too_early ? state_.loading()->snapshot->data->size() : data_bytes(),
+                  members_.peer_data_bytes());
+}
+
 /// A load halts only after its first chunk.
 bool memory_guard::has_abandoned_keys() const {
   return pause_ == memory_pause::halted && state_.loading() && state_.loading()->bytes == 0;
 }
 
-/// A halted node has almost no memory left, but Raft needs some to store new entries. Its keys are of no use
-/// if the data exceeds its capacity, because only a restart can change that.
+/// Whether a halted node frees its keys. It has almost no memory left, but Raft needs some to store new
+/// entries. Only a restart brings the keys back, so the node must be sure that the data cannot fit. Memory
+/// that other processes hold proves nothing, because they may free it.
 bool memory_guard::should_abandon_keys() const {
   if (pause_ != memory_pause::halted || has_abandoned_keys())
     return false;
-  const auto data = std::max(data_bytes(), members_.peer_data_bytes()), capacity = budget_.data_capacity();
+  const auto data = all_data_bytes(), capacity = budget_.data_capacity();
   // A small node is full before it reaches its capacity. While it catches up, no client holds the memory.
-  return data > capacity ||
-         (context_.is_catching_up && data > capacity / 2 && budget_.large_gap_bytes() == 0);
+  return data > capacity || (context_.is_catching_up && data > capacity / 2 && is_exhausted_alone() &&
+                             budget_.large_gap_bytes() == 0);
 }
 
 bool memory_guard::has_work() const {
@@ -203,6 +237,7 @@ bool memory_guard::has_work() const {
 bool memory_guard::advance() {
   constexpr duration retry_interval = std::chrono::seconds(30);
   if (should_abandon_keys()) {
+    report_need(); // the halt may have blamed other processes
     clients_.before_snapshot_load();
     state_.abandon_keys();
     do

@@ -11,7 +11,8 @@ namespace troupe::router {
 /// The last resort, for entries that take more memory than the leader has admitted them for: deletions that
 /// fragment the heap, or a replay that builds another heap. Carries out a `memory_decision`. If the heap is
 /// fragmented, the node reloads: it writes a snapshot, frees its keys, and loads that snapshot. If the data
-/// does not fit, the node halts: it keeps storing and voting, but applies nothing.
+/// does not fit, or other processes hold the memory, the node halts: it keeps storing and voting, but applies
+/// nothing.
 ///
 /// A reload skips no entry, so clients, subscriptions and pending requests all stay.
 class memory_guard {
@@ -52,6 +53,7 @@ class memory_guard {
   };
 
   bool is_exhausted() const { return budget_.level() == store::memory_level::exhausted; }
+  bool is_exhausted_alone() const { return budget_.own_level() == store::memory_level::exhausted; }
   memory_decision decide_on(const raft::entry& entry);
   shortage_facts examine(const raft::entry& entry, std::uint64_t growth);
   void track_shortage();
@@ -60,7 +62,10 @@ class memory_guard {
   bool has_abandoned_keys() const;
   bool should_abandon_keys() const;
   std::uint64_t data_bytes() const;
+  std::uint64_t all_data_bytes() const;
   void carry_out(memory_decision decision);
+  void report_other_processes();
+  void report_need();
 
   // Only these transitions and `resume` change `pause_`.
   void halt();
@@ -79,6 +84,7 @@ class memory_guard {
   std::optional<shortage> shortage_;
   std::int64_t loaded_heap_bytes_ = 0; ///< what the chunks of the current snapshot have allocated
   instant next_error_line_at_;         ///< limits the log
+  instant next_warning_line_at_;       ///< likewise
 };
 
 } // namespace troupe::router

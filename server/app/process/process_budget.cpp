@@ -35,12 +35,17 @@ class measured_budget final : public store::memory_budget {
     const auto now = std::chrono::steady_clock::now();
     if (now >= measured_at_ + max_age || std::abs(heap_bytes_() - measured_heap_) >= max_heap_change)
       measure(now);
-    if (level_of(bytes) != memory_level::ok && !std::exchange(has_purged_, true))
+    if (level_of(left(available_, bytes)) != memory_level::ok && !std::exchange(has_purged_, true))
       purge();
-    return level_of(bytes);
+    return level_of(left(available_, bytes));
   }
 
-  std::uint64_t spare_bytes() const override { return available_ - std::min(available_, reserve_ / 4); }
+  memory_level own_level() override {
+    level(); // measures, if that is due
+    return level_of(available_alone_);
+  }
+
+  std::uint64_t spare_bytes() const override { return left(available_, reserve_ / 4); }
 
   std::uint64_t data_capacity() const override { return store::data_capacity_for(limit_); }
 
@@ -69,11 +74,14 @@ class measured_budget final : public store::memory_budget {
     std::uint64_t mapped = 0;   ///< private and writable, which is what `ulimit -d` counts
   };
 
-  memory_level level_of(std::uint64_t bytes) const {
-    const auto left = available_ - std::min(available_, bytes);
-    if (left >= reserve_ / 2)
-      return left >= reserve_ ? memory_level::ok : memory_level::low;
-    return left >= reserve_ / 4 ? memory_level::critical : memory_level::exhausted;
+  static std::uint64_t left(std::uint64_t limit, std::uint64_t bytes) {
+    return limit - std::min(limit, bytes);
+  }
+
+  memory_level level_of(std::uint64_t available) const {
+    if (available >= reserve_ / 2)
+      return available >= reserve_ ? memory_level::ok : memory_level::low;
+    return available >= reserve_ / 4 ? memory_level::critical : memory_level::exhausted;
   }
 
   usage read_usage() const {
@@ -97,9 +105,9 @@ class measured_budget final : public store::memory_budget {
       others_ = group_bytes - std::min(group_bytes, std::max(used.resident, read_usage().resident));
       group_measured_at_ = now;
     }
-    const auto left = [](std::uint64_t limit, std::uint64_t bytes) { return limit - std::min(limit, bytes); };
-    available_ = std::min({left(host_bytes_, used.resident), left(data_limit_, used.mapped),
-                           group_ ? left(group_->limit, used.resident + others_) : UINT64_MAX});
+    const auto in_group = group_ ? left(group_->limit, used.resident) : UINT64_MAX;
+    available_alone_ = std::min({left(host_bytes_, used.resident), left(data_limit_, used.mapped), in_group});
+    available_ = std::min(available_alone_, left(in_group, others_));
     measured_at_ = now;
     measured_heap_ = heap_bytes_();
     has_purged_ = false;
@@ -122,8 +130,9 @@ class measured_budget final : public store::memory_budget {
   const std::uint64_t reserve_ = store::reserve_for(limit_);
   const int statm_ = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC); ///< stays open until the process exits
 
-  std::uint64_t available_ = UINT64_MAX; ///< below the nearest limit
-  std::uint64_t others_ = 0;             ///< what the control group uses besides this process's pages
+  std::uint64_t available_ = UINT64_MAX;       ///< below the nearest limit
+  std::uint64_t available_alone_ = UINT64_MAX; ///< the same without `others_`
+  std::uint64_t others_ = 0;                   ///< what the control group uses besides this process's pages
   std::chrono::steady_clock::time_point measured_at_, group_measured_at_;
   std::int64_t measured_heap_ = 0;
   bool has_purged_ = false; ///< since the last measurement

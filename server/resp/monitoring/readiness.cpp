@@ -80,9 +80,15 @@ std::string describe_condition(const cluster_status& status, const cluster_statu
   for (const auto& node : status.members)
     data = std::max({data, node.last_report.memory, node.last_report.peak_memory.value});
   constexpr std::uint64_t megabyte = 1'000'000;
-  return fmt::format("{}. It has {} MB, and {} MB of data need {} MB at their peak", text,
-                     member.last_report.memory_limit / megabyte, data / megabyte,
-                     store::memory_needed_for(data) / megabyte + 1);
+  const auto limit = member.last_report.memory_limit / megabyte;
+  const auto needed = store::memory_needed_for(data) / megabyte + 1;
+  if (needed <= limit)
+    return fmt::format(
+        "{} {}, although its {} MB should hold {} MB of data. Its log says why: other processes "
+        "may hold its memory, and it then resumes when they free it",
+        member.name, member.condition.description(), limit, data / megabyte);
+  return fmt::format("{}. It has {} MB, and {} MB of data need {} MB at their peak", text, limit,
+                     data / megabyte, needed);
 }
 
 std::string condition_warning(const cluster_status& status, const cluster_status::member& member) {

@@ -27,6 +27,8 @@ class memory_budget {
   /// another thread or to a queue does not.
   virtual memory_level level_after(std::uint64_t bytes) = 0;
   memory_level level() { return level_after(0); }
+  /// The level that the process would have if no other process shared its limit, as in a control group.
+  virtual memory_level own_level() { return level(); }
   /// How much the process could allocate before it is `exhausted`, when a level was last read.
   virtual std::uint64_t spare_bytes() const { return UINT64_MAX; }
   /// The most `used_memory` with which the process can serve, and start again. It is constant.
