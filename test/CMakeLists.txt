@@ -135,6 +135,7 @@ endfunction()
 troupe_test_cmake("another project can link the installed library" check
   -DBUILD=${PROJECT_BINARY_DIR} "-DFLAGS=${package_flags}" -DHAS_SERVER=${TROUPE_BUILD_SERVER})
 troupe_test_cmake("an unsupported CAF version is rejected when configuring" unsupported_caf)
+troupe_test_cmake("the libraries that an including project builds are used" parent_targets)
 troupe_test_cmake("one error lists all that a build lacks" requirements)
 set(without_server "a build without the server does not need its dependencies")
 set(fetched "a project that fetches Troupe builds only what it links")

@@ -32,6 +32,18 @@ function(troupe_require_compiler id name version program)
   endif()
 endfunction()
 
+# troupe_existing_target(<variable> <target>...): sets the variable to the first of the targets that a project which
+# includes Troupe has defined, or else to an empty string.
+function(troupe_existing_target variable)
+  set(${variable} "" PARENT_SCOPE)
+  foreach(target IN LISTS ARGN)
+    if(TARGET ${target})
+      set(${variable} ${target} PARENT_SCOPE)
+      return()
+    endif()
+  endforeach()
+endfunction()
+
 # troupe_find_package(<name> <Debian package> [<minimum version>]): for a library that has a CMake package.
 macro(troupe_find_package name debian_package)
   if(TARGET ${name}::${name}) # of a project that includes Troupe
@@ -53,16 +65,23 @@ macro(troupe_find_package name debian_package)
   endif()
 endmacro()
 
-# troupe_find_library(<name> <title> <Debian package> HEADER <header> [FOLDER <folder>] [LIBRARY <library>])
+# troupe_find_library(<name> <title> <Debian package> HEADER <header> [FOLDER <folder>] [LIBRARY <library>]
+#                     [TARGETS <target>...])
 #
 # Adds the target troupe_<name> for a library without a CMake package. The cache variables <NAME>_INCLUDE_DIR and
 # <NAME>_LIBRARY override the search.
 # FOLDER: in which some systems keep the header.
+# TARGETS: those of the library's own build. If an including project has one of them, there is no search.
 function(troupe_find_library name title debian_package)
-  cmake_parse_arguments(arg "" "HEADER;FOLDER;LIBRARY" "" ${ARGN})
+  cmake_parse_arguments(arg "" "HEADER;FOLDER;LIBRARY" "TARGETS" ${ARGN})
   string(TOUPPER ${name} prefix)
   add_library(troupe_${name} INTERFACE)
   install(TARGETS troupe_${name} EXPORT Troupe)
+  troupe_existing_target(existing ${arg_TARGETS})
+  if(existing)
+    target_link_libraries(troupe_${name} INTERFACE ${existing})
+    return()
+  endif()
   find_path(${prefix}_INCLUDE_DIR ${arg_HEADER} PATH_SUFFIXES ${arg_FOLDER})
   target_include_directories(troupe_${name} SYSTEM INTERFACE $<BUILD_INTERFACE:${${prefix}_INCLUDE_DIR}>)
   if(arg_LIBRARY)
