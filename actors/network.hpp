@@ -2,6 +2,8 @@
 #include "actors/runtime/actor_base.hpp"
 #include "protocol/ports.hpp"
 
+#include <set>
+
 namespace troupe::actors {
 
 /// The transports on which a replica sends. They must outlive the replica.
@@ -17,7 +19,7 @@ struct transports {
   datagram_transport* datagrams = nullptr; ///< null if messages arrive already parsed
 };
 
-/// The course replica's network actor: a stateless adapter between the other actors and the transports.
+/// The course replica's network actor: an adapter between the other actors and the transports.
 class network_adapter : public actor_base<network_actor, replica_handles> {
  public:
   network_adapter(caf::actor_config& config, handles_ptr<replica_handles> handles, transports transports,
@@ -29,8 +31,10 @@ class network_adapter : public actor_base<network_actor, replica_handles> {
 
  private:
   void receive(const datagram& packet);
+  void warn_of(const follower_lost_entries& loss);
 
   transports transports_;
+  std::set<replica_id> warned_of_; ///< the followers that have lost entries in this term
 };
 
 } // namespace troupe::actors

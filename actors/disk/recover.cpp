@@ -15,10 +15,6 @@ namespace troupe::disk {
 
 namespace {
 
-constexpr std::string_view recovery_advice =
-    ": restore the directory from a backup. A replica with peers may instead start with an empty directory, "
-    "but only while all peers are running and caught up: otherwise acknowledged writes may be lost";
-
 /// A segment is renamed into place only once its base, hard state and commit records are durable.
 constexpr std::size_t initial_record_count = 3;
 
@@ -291,13 +287,6 @@ bool is_temporary_file(std::string_view name) {
 }
 
 } // namespace
-
-log_damaged::log_damaged(const std::string& evidence) : disk_error(evidence + std::string(recovery_advice)) {}
-
-std::string log_damaged::evidence() const {
-  const std::string message = what();
-  return message.substr(0, message.size() - recovery_advice.size());
-}
 
 std::optional<std::size_t> find_batch(std::string_view segment, std::optional<std::uint64_t> key,
                                       std::size_t offset) {

@@ -11,12 +11,11 @@
 
 namespace troupe::disk {
 
-/// Durable data is missing or corrupt.
+/// Durable data is missing or corrupt. The remedy depends on the program, so each adds its own advice.
 struct log_damaged : disk_error {
-  /// `what()` is the evidence, followed by advice for the operator.
-  explicit log_damaged(const std::string& evidence);
+  using disk_error::disk_error;
   /// Which file is damaged, and where.
-  std::string evidence() const;
+  std::string evidence() const { return what(); }
 };
 
 /// The contents of the identity file, which keeps a replica from opening another replica's directory.
@@ -70,7 +69,7 @@ struct recovery_result {
 ///
 /// @param self  the expected replica; `no_replica` accepts any
 /// @param max_cached_bytes  committed entries beyond this `raft::memory_bytes` are evicted
-/// @throws log_damaged, with file, offset and advice, if durable data is corrupt or missing; disk_error if a
+/// @throws log_damaged, with file and offset, if durable data is corrupt or missing; disk_error if a
 ///   file cannot be read
 recovery_result recover(file_system& files, replica_id self, std::size_t max_cached_bytes = SIZE_MAX);
 

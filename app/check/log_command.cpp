@@ -92,7 +92,7 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
         print_entry(*entry, pack_entry);
     return check_passed;
   } catch (const disk::log_damaged& error) {
-    fmt::print("{}\n", error.evidence()); // the advice does not apply to a server, which repairs itself
+    fmt::print("{}\n", error.evidence());
     return check_failed;
   } catch (const disk::disk_error& error) {
     throw usage_error(error.what());

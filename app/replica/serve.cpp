@@ -44,8 +44,25 @@ void log_line(const std::string& id, const std::string& text) {
   }
 }
 
+/// Words an error, and adds what to do if the log is damaged. Unlike a server, a replica cannot get a new id,
+/// and under its old one it would break the promises of its lost votes and acknowledgements.
+std::string describe_error(const std::exception& error, bool has_peers) {
+  if (dynamic_cast<const disk::log_damaged*>(&error) == nullptr)
+    return error.what();
+  return fmt::format(
+      "{}. {}", error.what(),
+      has_peers
+          ? "This replica cannot rejoin its cluster: leave it stopped. The others go on while a majority "
+            "of the cluster runs. Starting it with an empty directory or an older copy can lose "
+            "acknowledged writes. To start a new cluster without any keys, stop all replicas and empty "
+            "all their directories"
+          : "Replace the directory with an older copy, which loses the writes since then, or empty it, "
+            "which deletes all keys");
+}
+
 actors::host make_host(const replica_arguments& args, tracing& tracer) {
   const auto id = to_string(args.directory.self());
+  const bool has_peers = args.directory.members().size() > 1;
   return {.log =
               [id, max = args.log_level](log_level level, const std::string& text) {
                 if (level <= max)
@@ -58,6 +75,7 @@ actors::host make_host(const replica_arguments& args, tracing& tracer) {
                 log_line(id, tracer.dump());
                 ::_exit(70);
               },
+          .describe_exception = [has_peers](const auto& error) { return describe_error(error, has_peers); },
           .recorder = tracer.recorder(),
           .self = args.directory.self()};
 }
@@ -98,9 +116,22 @@ void claim_directory(const std::string& path) {
   if (disk::file_exists(files, key_value_marker::type_name))
     return;
   if (disk::file_exists(files, disk::identity_name))
-    throw disk::disk_error(path + ": was written by troupe-server: use that "
-                                  "program, or an empty directory");
+    throw disk::disk_error(fmt::format(
+        "{}: was written by troupe-server, or has lost its file {}. For a server's data, use that program. "
+        "Give this replica an empty directory only if it has never run in its cluster",
+        path, key_value_marker::type_name));
   disk::write_metadata(files, key_value_marker{});
+}
+
+/// @throws disk::disk_error
+any_storage open_storage(const replica_arguments& args, const actors::host& host) {
+  try {
+    if (!args.data_dir.empty())
+      claim_directory(args.data_dir);
+    return {args.data_dir, {args.directory.self(), args.directory.members()}, host};
+  } catch (const disk::log_damaged& damage) {
+    throw disk::disk_error(host.describe_exception(damage));
+  }
 }
 
 /// Pre-faults enough heap for a whole scenario. Otherwise the growing log would cause a page fault on every
@@ -184,9 +215,7 @@ int serve(const replica_arguments& args) {
   actors::loop_scheduler this_thread(actors::time_source::real);
   actors::event_loop loop(this_thread, 1); // further input stays in the socket buffer
   asio::signal_set signals(loop.io(), SIGTERM, SIGINT, SIGUSR1);
-  if (!args.data_dir.empty())
-    claim_directory(args.data_dir);
-  any_storage storage(args.data_dir, {args.directory.self(), args.directory.members()}, host);
+  auto storage = open_storage(args, host);
   const auto transport = connect(loop.io(), args);
   host.log(log_level::info,
            fmt::format("troupe-replica {}, peers: {}, transport: {}, {}", version,

@@ -20,7 +20,7 @@ struct backup_manifest {
 /// @throws disk_error if the backup is incomplete, or its manifest is damaged
 std::optional<backup_manifest> read_manifest(file_system& files);
 
-/// Calls `read`, and turns a `log_damaged` into a plain disk_error, because its advice is meant for a node.
+/// Calls `read`, and turns a `log_damaged` into a plain disk_error, which gets no advice meant for a node.
 template <class Read>
 auto without_advice(Read read) {
   try {

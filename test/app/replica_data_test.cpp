@@ -160,6 +160,31 @@ TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a
   check_rejected(sim.arguments, "/identity: not a regular file");
 }
 
+TEST_CASE("troupe-replica: the advice for a damaged log depends on whether there are peers") {
+  single_replica sim;
+  const auto advice = [&] {
+    {
+      replica_process replica(sim.arguments);
+      CHECK(is_hello(sim.receive()));
+    }
+    corrupt_byte(sim.data + "/identity", 21);
+    replica_process replica(sim.arguments);
+    CHECK(replica.wait() == 2);
+    return replica.err();
+  };
+  SUBCASE("a replica with peers must stay down") {
+    sim.arguments.insert(sim.arguments.begin() + 2, {"0001", "0002"});
+    CHECK(advice().find("is damaged. This replica cannot rejoin its cluster: leave it stopped") !=
+          std::string::npos);
+  }
+  SUBCASE("a single one may start anew") {
+    CHECK(advice().find("or empty it, which deletes all keys") != std::string::npos);
+    std::filesystem::remove_all(sim.data);
+    const replica_process replica(sim.arguments);
+    CHECK(is_hello(sim.receive()));
+  }
+}
+
 TEST_CASE("troupe-check: does not report a running replica's log as damaged") {
   single_replica sim;
   sim.arguments.insert(sim.arguments.end(), {"--snapshot-after", "3000"});
