@@ -1,6 +1,7 @@
 #include "app/trace_input.hpp"
 
 #include <algorithm>
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 namespace troupe::app {
@@ -40,26 +41,35 @@ run_files read_recordings(const std::vector<std::string>& paths, std::FILE* warn
   return files;
 }
 
+std::string format_date(const run_files& files) {
+  const auto date_ms = std::ranges::min_element(files, {}, &trace::recording::date_ms)->date_ms;
+  return date_ms == 0 ? "unknown" : fmt::format("{:%F %T}", fmt::gmtime(std::time_t{date_ms / 1000}));
+}
+
+/// The longest time that the files of one clock cover, in seconds.
+double length_of(const run_files& files) {
+  std::int64_t length_ns = 0;
+  for (const auto& last : files) {
+    const auto end = last.end_time();
+    for (const auto& first : files)
+      if (first.clock == last.clock)
+        length_ns = std::max(length_ns, end - first.start_time);
+  }
+  return static_cast<double>(length_ns) / 1e9;
+}
+
 void list_runs(const std::vector<run_files>& runs) {
-  const auto start_of = [](const run_files& files) {
-    return std::ranges::min_element(files, {}, &trace::recording::start_time)->start_time;
-  };
-  const auto seconds = [](std::int64_t ns) { return static_cast<double>(ns) / 1e9; };
-  fmt::print(stderr, "run  start (s)  length (s)  requests  leaders  files\n");
+  fmt::print(stderr, "run  start (UTC)          length (s)  requests  leaders  files\n");
   for (std::size_t number = 0; const auto& files : runs) {
-    auto end = start_of(files);
     std::size_t requests = 0;
     std::size_t leaders = 0;
-    for (const auto& file : files) {
-      end = std::max(end, file.end_time());
+    for (const auto& file : files)
       for (const auto& record : file.records) {
         requests += trace::requests_in(record).size();
         leaders += record.raft.find(R"("role":"leader")") != std::string::npos ? 1 : 0;
       }
-    }
-    fmt::print(stderr, "{:>3} {:>10.1f} {:>11.1f} {:>9} {:>8}  {}{}\n", ++number,
-               seconds(start_of(files) - start_of(runs.front())), seconds(end - start_of(files)), requests,
-               leaders, files.front().path,
+    fmt::print(stderr, "{:>3}  {:<19} {:>11.1f} {:>9} {:>8}  {}{}\n", ++number, format_date(files),
+               length_of(files), requests, leaders, files.front().path,
                files.size() > 1 ? fmt::format(" and {} more", files.size() - 1) : "");
   }
 }

@@ -3,6 +3,7 @@
 #include "actors/trace/reader.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 #include <optional>
 #include <set>
@@ -67,11 +68,33 @@ std::optional<std::int64_t> estimate_offset(const min_delays& delays, const cloc
   return (forward->second - backward->second) / 2;
 }
 
+/// The offset of a file's clock relative to the first file's, by their dates. Without those, it assumes that
+/// the recordings started simultaneously.
+std::int64_t offset_by_date(const recording& first, const recording& file) {
+  const auto later_ms = first.date_ms == 0 || file.date_ms == 0 ? 0 : file.date_ms - first.date_ms;
+  return file.start_time - first.start_time - later_ms * 1'000'000;
+}
+
+/// Shifts the end of a lease, which is a time inside the JSON of a change. 0 means that there is no lease.
+void shift_lease(std::string& change, std::int64_t offset) {
+  constexpr std::string_view label = R"("lease_until":)";
+  const auto found = change.find(label);
+  if (found == change.npos)
+    return;
+  const auto at = found + label.size();
+  std::int64_t until = 0;
+  const auto* const end = std::from_chars(change.data() + at, change.data() + change.size(), until).ptr;
+  if (until > 0 && until < INT64_MAX - std::max<std::int64_t>(offset, 0))
+    change.replace(at, static_cast<std::size_t>(end - change.data()) - at, std::to_string(until + offset));
+}
+
 void shift_times(recording& file, std::int64_t offset) {
   file.start_time += offset;
-  for (auto& record : file.records)
+  for (auto& record : file.records) {
     for (auto* timestamp : {&record.sent, &record.begin, &record.end})
       *timestamp += offset;
+    shift_lease(record.raft, offset);
+  }
 }
 
 } // namespace
@@ -80,7 +103,9 @@ void align_clocks(std::vector<recording>& files) {
   std::set<clock_name> unaligned;
   for (const auto& file : files)
     unaligned.insert(file.clock);
-  if (unaligned.size() < 2)
+  // A simulator's replicas share its clock, even if a file does not name it.
+  if (unaligned.size() < 2 ||
+      std::ranges::any_of(files, [](const auto& file) { return file.replica.empty(); }))
     return;
   const auto delays = measure_min_delays(files);
   std::map<clock_name, std::int64_t> offsets{{files.front().clock, 0}}; // relative to the first file
@@ -96,9 +121,10 @@ void align_clocks(std::vector<recording>& files) {
     offsets.insert(*next);
     unaligned.erase(next->first);
   }
-  for (auto& file : files) // without an estimate, assume that the recordings started simultaneously
-    shift_times(file, offsets.contains(file.clock) ? -offsets.at(file.clock)
-                                                   : files.front().start_time - file.start_time);
+  for (const auto& file : files)
+    offsets.try_emplace(file.clock, offset_by_date(files.front(), file));
+  for (auto& file : files)
+    shift_times(file, -offsets.at(file.clock));
 }
 
 } // namespace troupe::trace

@@ -99,6 +99,8 @@ std::uint64_t number_of(const json_value& object, const char* name) {
 
 /// Bounds timestamps so that their differences cannot overflow.
 constexpr std::int64_t max_time_ns = 100LL * 366 * 86'400 * 1'000'000'000;
+/// A later date counts as unknown, for the same reason.
+constexpr std::uint64_t max_date_ms = 200ULL * 366 * 86'400 * 1'000;
 
 std::int64_t time_of(const json_value& object, const char* name) {
   const auto found = object.FindMember(name);
@@ -163,6 +165,8 @@ void read_header(recording& result, std::string_view line) {
   result.replica = text_of(document, "replica");
   result.command = text_of(document, "command");
   result.clock = text_of(document, "clock");
+  if (const auto date = number_of(document, "date"); date <= max_date_ms)
+    result.date_ms = static_cast<std::int64_t>(date);
   result.seed = number_of(document, "seed");
   result.replicas = number_of(document, "replicas");
   if (const auto members = document.FindMember("members");

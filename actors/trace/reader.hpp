@@ -98,6 +98,7 @@ struct recording {
   std::uint64_t replicas = 0;
   std::vector<std::string> members; ///< cluster members including this replica; empty if unknown
   std::string clock;                ///< identifies the clock; equal values mean comparable times
+  std::int64_t date_ms = 0;         ///< the Unix time at `start_time`; 0 if unknown
   std::vector<trace_record> records;
   /// Location and cause of the error that stopped parsing; empty if there was none.
   std::string parse_error;
@@ -123,8 +124,9 @@ trace_record read_line(std::string_view line);
 /// has one file. A real run has one cluster and at most one simulator, which starts first.
 std::string check_same_run(const std::vector<recording>& files);
 
-/// Divides the files of replica processes into runs by their overlapping lifetimes, in the order in which
-/// those began. Files that include a simulator's, or have different clocks, stay together.
+/// Divides the files of replica processes into runs, in the order in which those began. Files of one clock
+/// belong together if their lifetimes overlap. Files of different clocks do if they are of different members
+/// of one cluster, and of about the same date. Files that include a simulator's stay together.
 std::vector<std::vector<recording>> group_into_runs(std::vector<recording> files);
 
 /// Lists the files that replicas have written with `TROUPE_TRACE=prefix`: PREFIX.ID and PREFIX.ID.NUMBER,
@@ -137,7 +139,7 @@ std::vector<std::string> replica_trace_paths(const std::string& prefix);
 std::vector<trace_record> derive_records(const std::vector<recording>& files);
 
 /// Converts all timestamps to the first file's clock, assuming that the minimum delay between two nodes is
-/// symmetric.
+/// symmetric. Without messages in both directions, it relies on the dates.
 void align_clocks(std::vector<recording>& files);
 
 /// Lists the cluster members that have no file, such as `0000, 0002`. Empty if all have one.
@@ -172,7 +174,8 @@ class timeline {
 };
 
 /// Returns (old MID, new MID) pairs in chronological order. A course client retries immediately with a new
-/// MID after a redirect or fail.
+/// MID after a redirect or fail. Replicas' files do not link the two, so there a retry is recognized by its
+/// client, command and time, and left out if another request fits too.
 std::vector<std::pair<std::string, std::string>> retried_requests(const timeline& timeline);
 
 } // namespace troupe::trace

@@ -45,6 +45,10 @@ std::string format(const header& metadata) {
   writer.number(metadata.start_time.since_start.count());
   if (!metadata.clock.empty())
     writer.member("clock", metadata.clock);
+  if (metadata.date.ms > 0) {
+    writer.key("date");
+    writer.signed_number(metadata.date.ms);
+  }
   writer.member("command", to_utf8(metadata.command));
   writer.end_object();
   return line += '\n';

@@ -37,8 +37,9 @@ struct header {
   instant start_time = {}; ///< start of the run; displayed times are relative to it
   /// Cluster members including this replica. Set only by replica processes.
   std::vector<replica_id> members = {};
-  /// Identifies the machine's clock in a multi-machine trace; otherwise empty.
+  /// Identifies the monotonic clock, which differs between machines and between boots. Empty on virtual time.
   std::string clock = {};
+  wall_time date = {}; ///< the wall clock at `start_time`; 0 on virtual time
 };
 
 /// Formats the header as a newline-terminated JSON line.

@@ -4,6 +4,7 @@
 #include "protocol/types.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -16,6 +17,8 @@ namespace {
 
 /// A simulator starts all its replicas within this time, and no run is shorter.
 constexpr std::int64_t max_startup_ns = 2'000'000'000;
+/// The dates of one run's files on different machines differ by less than this.
+constexpr std::int64_t max_date_difference_ms = 3'600'000;
 
 std::string check_lifetimes(const std::vector<recording>& files, const recording* simulator) {
   for (const auto& file : files) {
@@ -51,6 +54,77 @@ bool is_replica_suffix(std::string_view text) {
           (dot + 1 < text.size() && text.find_first_not_of("0123456789", dot + 1) == text.npos));
 }
 
+/// The files of a run, as indexes.
+struct dated_run {
+  std::vector<std::size_t> files;
+  std::int64_t date_ms = 0; ///< 0 if unknown
+};
+
+/// Divides the files that have this clock by their lifetimes.
+std::vector<dated_run> runs_on_clock(const std::vector<recording>& files, const std::string& clock) {
+  std::multimap<std::int64_t, std::size_t> by_start;
+  for (std::size_t i = 0; i < files.size(); ++i)
+    if (files[i].clock == clock)
+      by_start.emplace(files[i].start_time, i);
+  std::vector<dated_run> runs;
+  std::int64_t run_start = 0;
+  std::int64_t run_end = 0;
+  std::int64_t date_ms = 0;
+  std::set<std::string> replicas;
+  for (const auto& [start, i] : by_start) {
+    // The first file of a run may have been cut short before the other replicas started.
+    const bool is_starting = start < run_start + max_startup_ns && !replicas.contains(files[i].replica);
+    if (runs.empty() || (start > run_end && !is_starting && !starts_with_log(files[i]))) {
+      date_ms = std::max(date_ms, files[i].date_ms); // the order holds even if the wall clock was set back
+      runs.push_back({{}, date_ms});
+      replicas.clear();
+      run_start = run_end = start;
+    }
+    replicas.insert(files[i].replica);
+    run_end = std::max(run_end, files[i].end_time());
+    runs.back().files.push_back(i);
+  }
+  return runs;
+}
+
+/// Returns the run that `part` can belong to, as the files of another machine. Of several, that is the one
+/// with the nearest date. Returns null if there is none.
+dated_run* find_rest_of_run(const std::vector<recording>& files, std::vector<dated_run>& runs,
+                            const dated_run& part) {
+  const auto fits = [&](std::size_t i) {
+    return std::ranges::all_of(part.files, [&](std::size_t j) {
+      return files[i].clock != files[j].clock && files[i].replica != files[j].replica &&
+             files[i].members == files[j].members;
+    });
+  };
+  dated_run* nearest = nullptr;
+  auto limit = max_date_difference_ms;
+  for (auto& run : runs) {
+    const auto distance = run.date_ms == 0 || part.date_ms == 0 ? 0 : std::abs(run.date_ms - part.date_ms);
+    if (distance < limit && std::ranges::all_of(run.files, fits)) {
+      nearest = &run;
+      limit = distance;
+    }
+  }
+  return nearest;
+}
+
+std::vector<dated_run> find_runs(const std::vector<recording>& files) {
+  std::set<std::string> clocks;
+  std::vector<dated_run> parts;
+  for (const auto& file : files)
+    if (clocks.insert(file.clock).second)
+      std::ranges::move(runs_on_clock(files, file.clock), std::back_inserter(parts));
+  std::ranges::stable_sort(parts, {}, &dated_run::date_ms);
+  std::vector<dated_run> runs;
+  for (auto& part : parts)
+    if (auto* const run = find_rest_of_run(files, runs, part))
+      run->files.insert(run->files.end(), part.files.begin(), part.files.end());
+    else
+      runs.push_back(std::move(part));
+  return runs;
+}
+
 } // namespace
 
 std::int64_t recording::end_time() const {
@@ -74,33 +148,17 @@ std::vector<std::string> replica_trace_paths(const std::string& prefix) {
 }
 
 std::vector<std::vector<recording>> group_into_runs(std::vector<recording> files) {
-  const bool is_divisible = std::ranges::all_of(files, [&](const recording& file) {
-    return !file.replica.empty() && file.clock == files.front().clock;
-  });
-  std::multimap<std::int64_t, std::size_t> by_start;
-  for (std::size_t i = 0; i < files.size() && is_divisible; ++i)
-    by_start.emplace(files[i].start_time, i);
-  std::vector<std::size_t> run_of(files.size());
-  std::size_t run = 0;
-  std::int64_t run_start = 0;
-  std::int64_t run_end = 0;
-  std::set<std::string> replicas;
-  for (const auto& [start, i] : by_start) {
-    // The first file of a run may have been cut short before the other replicas started.
-    const bool is_starting = start < run_start + max_startup_ns && !replicas.contains(files[i].replica);
-    if (!replicas.empty() && start > run_end && !is_starting && !starts_with_log(files[i])) {
-      ++run;
-      replicas.clear();
-    }
-    if (replicas.empty())
-      run_start = run_end = start;
-    replicas.insert(files[i].replica);
-    run_end = std::max(run_end, files[i].end_time());
-    run_of[i] = run;
+  std::vector<std::vector<recording>> runs;
+  if (files.empty() || std::ranges::any_of(files, [](const auto& file) { return file.replica.empty(); })) {
+    runs.push_back(std::move(files));
+    return runs;
   }
-  std::vector<std::vector<recording>> runs(run + 1);
-  for (std::size_t i = 0; i < files.size(); ++i)
-    runs[run_of[i]].push_back(std::move(files[i]));
+  for (auto& run : find_runs(files)) {
+    std::ranges::sort(run.files); // the ids of events depend on this order
+    auto& chosen = runs.emplace_back();
+    for (const auto i : run.files)
+      chosen.push_back(std::move(files[i]));
+  }
   return runs;
 }
 
@@ -121,6 +179,9 @@ std::string check_same_run(const std::vector<recording>& files) {
       first = &file;
   }
   for (const auto& file : files) {
+    if (simulator && !simulator->clock.empty() && !file.clock.empty() && file.clock != simulator->clock)
+      return fmt::format("{}: is from a different run than {}, which is from another machine or boot",
+                         file.path, simulator->path);
     if (simulator && !file.replica.empty() && file.start_time < simulator->start_time)
       return fmt::format("{}: is from a different run than {}, which began later", file.path,
                          simulator->path);

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -18,6 +19,73 @@ constexpr std::uint64_t ids_per_file = 1'000'000'000;
 
 /// Tolerated timestamp skew between processes on one machine.
 constexpr std::int64_t max_skew_ns = 50'000;
+
+using retry_list = std::vector<std::pair<std::string, std::string>>;
+
+/// Finds the retries of course clients in the replicas' files alone.
+class retry_matcher {
+ public:
+  retry_list match(const timeline& timeline) {
+    for (const auto& record : timeline.records())
+      if (record.type == "client_request")
+        for (const auto& request : requests_in(record))
+          on_request(request, record.begin);
+      else if (record.type == "send_reply")
+        for (const auto& reply : replies_in(record))
+          on_reply(reply, record.begin);
+    retry_list retries;
+    for (const auto& [mid, deadline, is_ambiguous, candidates] : rejections_)
+      if (!is_ambiguous && candidates.size() == 1)
+        retries.emplace_back(mid, candidates.front());
+    return retries;
+  }
+
+ private:
+  struct rejection {
+    std::string mid;
+    std::int64_t deadline = 0;             ///< for the retry
+    bool is_ambiguous = false;             ///< an equal request was waiting for its retry too
+    std::vector<std::string> candidates{}; ///< the MIDs of the equal requests that followed
+  };
+  /// The requests of one client that have the same command.
+  struct equal_requests {
+    std::int64_t max_delay_ns = 0;
+    std::optional<std::size_t> last_rejection{};
+  };
+
+  /// Returns the last rejection among these requests, unless it is too late for its retry.
+  rejection* recent_rejection(const equal_requests& group, std::int64_t now) {
+    auto* const last = group.last_rejection ? &rejections_[*group.last_rejection] : nullptr;
+    return last && now <= last->deadline ? last : nullptr;
+  }
+
+  void on_request(const value& request, std::int64_t now) {
+    const auto& id = request["id"];
+    const auto& command = request["command"];
+    auto& group = groups_[id["client"].text + ' ' + command.print()];
+    // A client often reads a key again, but rarely writes the same value again.
+    const bool is_read = !command.items.empty() && command.items.front().text == "GET";
+    group.max_delay_ns = is_read ? 100'000'000 : 1'000'000'000;
+    const bool is_new = group_of_.emplace(id.print(), &group).second;
+    if (auto* const rejected = recent_rejection(group, now); rejected && is_new)
+      rejected->candidates.push_back(id["MID"].text);
+  }
+
+  void on_reply(const value& reply, std::int64_t now) {
+    const auto found = group_of_.find(reply["id"].print());
+    if (reply["type"].text == "client_ok" || found == group_of_.end())
+      return;
+    auto& group = *found->second;
+    const auto* const earlier = recent_rejection(group, now);
+    const bool is_ambiguous = earlier && (earlier->candidates.empty() || earlier->is_ambiguous);
+    group.last_rejection = rejections_.size();
+    rejections_.push_back({reply["id"]["MID"].text, now + group.max_delay_ns, is_ambiguous});
+  }
+
+  std::map<std::string, equal_requests> groups_;    ///< by client and command
+  std::map<std::string, equal_requests*> group_of_; ///< by client and MID
+  std::vector<rejection> rejections_;
+};
 
 } // namespace
 
@@ -153,7 +221,7 @@ std::vector<const trace_record*> timeline::path_to(const trace_record& record) c
 }
 
 std::vector<std::pair<std::string, std::string>> retried_requests(const timeline& timeline) {
-  std::vector<std::pair<std::string, std::string>> retries;
+  retry_list retries;
   const trace_record* rejection = nullptr; // set if the previous client event was a redirect or fail
   std::map<std::string, const trace_record*> requests; // by MID
   // Records of foreign replicas have no causes, and a chaos client may go on with another request.
@@ -171,7 +239,7 @@ std::vector<std::pair<std::string, std::string>> retried_requests(const timeline
     rejection =
         record.outcome == "sent" && (record.type == "redirect" || record.type == "fail") ? &record : nullptr;
   }
-  return retries;
+  return requests.empty() ? retry_matcher().match(timeline) : retries;
 }
 
 } // namespace troupe::trace

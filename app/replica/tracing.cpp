@@ -1,6 +1,7 @@
 #include "app/replica/tracing.hpp"
 
 #include "app/command_line.hpp"
+#include "app/trace_clock.hpp"
 #include "app/version.hpp"
 
 #include <fmt/format.h>
@@ -15,21 +16,23 @@ namespace {
 
 instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
+trace::header make_header(const replica_arguments& args) {
+  return with_clock({.program = std::string(version),
+                     .mode = "real",
+                     .scenario = "",
+                     .seed = args.raft.seed,
+                     .command = args.command,
+                     .replica = to_string(args.directory.self()),
+                     .replicas = args.directory.members().size(),
+                     .start_time = now(),
+                     .members = args.directory.members()});
+}
+
 } // namespace
 
 tracing::tracing(const replica_arguments& args)
-    : id_(to_string(args.directory.self())),
-      enabled_(!args.trace.empty() || args.trace_memory_mib > 0), header_{.program = std::string(version),
-                                                                          .mode = "real",
-                                                                          .scenario = "",
-                                                                          .seed = args.raft.seed,
-                                                                          .command = args.command,
-                                                                          .replica = id_,
-                                                                          .replicas =
-                                                                              args.directory.members().size(),
-                                                                          .start_time = now(),
-                                                                          .members =
-                                                                              args.directory.members()},
+    : id_(to_string(args.directory.self())), enabled_(!args.trace.empty() || args.trace_memory_mib > 0),
+      header_(make_header(args)),
       file_(args.trace.empty() ? std::nullopt
                                : std::optional<trace::file_sink>(std::in_place, args.trace, header_,
                                                                  trace::file_sink::open_mode::numbered)),

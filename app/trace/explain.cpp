@@ -224,9 +224,12 @@ std::string describe_outcome(const trace::timeline& timeline, const std::vector<
     if (rejection.empty() && record->type == "redirect")
       rejection = "redirected to " + trace::parse(record->content)["leader"].text;
   }
-  if (!rejection.empty())
-    return "the request was " + rejection;
   const auto& files = timeline.files();
+  const bool has_simulator =
+      std::ranges::any_of(files, [](const auto& file) { return file.replica.empty(); });
+  if (!rejection.empty())
+    return "the request was " + rejection +
+           (has_simulator ? "" : ", and the files do not show which request, if any, was its retry");
   const bool is_whole =
       std::ranges::any_of(files, [](const auto& file) { return file.replica.empty() && file.complete; }) ||
       (trace::missing_members(files).empty() &&

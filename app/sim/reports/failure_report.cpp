@@ -2,6 +2,7 @@
 
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/summary.hpp"
+#include "app/trace_clock.hpp"
 #include "app/version.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/check/trace/explanation.hpp"
@@ -229,14 +230,15 @@ std::string command_for(const options& opts, run_mode mode, const std::string& s
 }
 
 trace::header header_for(const run_plan& plan, instant start, std::string command) {
-  return {.program = std::string(app::version),
-          .mode = std::string(to_string(plan.mode)),
-          .scenario = plan.scenario->name,
-          .seed = plan.seed,
-          .command = std::move(command),
-          .replica = "",
-          .replicas = plan.scenario->replicas,
-          .start_time = start};
+  const trace::header header{.program = std::string(app::version),
+                             .mode = std::string(to_string(plan.mode)),
+                             .scenario = plan.scenario->name,
+                             .seed = plan.seed,
+                             .command = std::move(command),
+                             .replica = "",
+                             .replicas = plan.scenario->replicas,
+                             .start_time = start};
+  return plan.mode == run_mode::real ? app::with_clock(header) : header;
 }
 
 std::filesystem::path failure_directory() {

@@ -70,7 +70,7 @@ class collector {
     }
     if (tables_.is_foreign)
       return fold_retry_loops();
-    return has_client_events_ ? merge_retries_by_mid() : merge_retries_by_content();
+    return merge_retries();
   }
 
  private:
@@ -101,7 +101,7 @@ class collector {
     return folded;
   }
 
-  std::vector<operation> merge_retries_by_mid() {
+  std::vector<operation> merge_retries() {
     std::map<std::string, std::string> earlier; // MID -> MID of the previous attempt
     for (auto& [old, next] : trace::retried_requests(timeline_))
       earlier.emplace(std::move(next), std::move(old));
@@ -117,29 +117,6 @@ class collector {
       else
         merge_retry(merged[position], std::move(op));
       positions.emplace(mid, position);
-    }
-    return merged;
-  }
-
-  /// Replica traces do not link retries. Treat a request as a retry if it equals an unanswered or failed
-  /// request from the same client.
-  std::vector<operation> merge_retries_by_content() {
-    std::vector<operation> merged;
-    std::map<std::string, std::vector<std::size_t>> open; // incomplete operations by client, newest last
-    for (auto& op : operations_) {
-      auto& candidates = open[op.client];
-      const auto before = std::find_if(candidates.rbegin(), candidates.rend(),
-                                       [&](std::size_t i) { return is_retry(merged[i], op); });
-      auto position = merged.size();
-      if (before == candidates.rend()) {
-        merged.push_back(std::move(op));
-      } else {
-        position = *before;
-        candidates.erase(std::next(before).base());
-        merge_retry(merged[position], std::move(op));
-      }
-      if (merged[position].outcome == outcome::unanswered || merged[position].outcome == outcome::failed)
-        candidates.push_back(position);
     }
     return merged;
   }

@@ -1,11 +1,12 @@
 #include "server/app/monitoring/recording.hpp"
 
+#include "app/trace_clock.hpp"
+
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <utility>
 
 namespace troupe::app {
@@ -21,13 +22,6 @@ constexpr duration max_trace_duration = std::chrono::minutes(1);
 constexpr auto quiesce_delay = std::chrono::milliseconds(100);
 
 instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
-
-/// Processes with the same boot id share a monotonic clock.
-std::string boot_id() {
-  std::string id;
-  std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
-  return id;
-}
 
 } // namespace
 
@@ -56,10 +50,9 @@ void recording::start(duration length, trace::header header, const member_names&
   if (auto error = check_preconditions(); !error.empty())
     return on_done("", std::move(error));
   on_done_ = std::move(on_done);
-  header_ = std::move(header);
+  header.start_time = now();
+  header_ = with_clock(std::move(header));
   path_ = fmt::format("{}/{}", directory_, file_name);
-  header_.start_time = now();
-  header_.clock = boot_id();
   buffer_ = std::make_unique<trace::memory_sink>(max_trace_bytes, [this] { recorder_.pause(); });
   recorder_.begin(*buffer_, header_.replica, header_.start_time);
   header_.replicas = names.size();

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <doctest/doctest.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace troupe::test::reader_test {
 
@@ -24,6 +25,60 @@ std::string message(int id, int cause, const std::string& replica, const std::st
 }
 
 constexpr auto end_line = "{\"event\":\"end\",\"id\":99,\"at\":9,\"text\":\"\"}\n";
+
+constexpr std::int64_t second_ns = 1'000'000'000;
+constexpr std::int64_t day_s = 86'400;
+
+/// The file of a process that ran for ten seconds. A date of 0 is unknown.
+trace::recording dated_file(const std::string& name, const std::string& replica, const std::string& clock,
+                            std::int64_t uptime_s, std::int64_t date_s, const std::string& records = "") {
+  return trace::read(
+      fmt::format(
+          R"({{"event":"header","format":4,"mode":"real","replica":"{}","began":{},"clock":"{}","date":{}}})"
+          "\n{}"
+          R"({{"event":"end","id":99,"at":{}}})"
+          "\n",
+          replica, uptime_s * second_ns, clock, date_s * 1'000, records, (uptime_s + 10) * second_ns),
+      name);
+}
+
+/// The names of the files, with a space between runs.
+std::string runs_of(std::vector<trace::recording> files) {
+  std::vector<std::string> runs;
+  for (const auto& run : trace::group_into_runs(std::move(files))) {
+    CHECK(trace::check_same_run(run) == "");
+    runs.emplace_back();
+    for (const auto& file : run)
+      runs.back() += file.path;
+  }
+  return fmt::format("{}", fmt::join(runs, " "));
+}
+
+/// Requests and redirects, as the replicas record them.
+struct client_records {
+  client_records& request(int at_ms, const std::string& mid, const std::string& command = R"("GET","k")",
+                          const std::string& client = "C000") {
+    return add(at_ms, "client_request",
+               fmt::format(R"({{"id":{{"client":"{}","MID":"{}"}},"command":[{}]}})", client, mid, command));
+  }
+  client_records& reply(int at_ms, const std::string& mid, const std::string& type = "client_redirect") {
+    return add(at_ms, "send_reply",
+               fmt::format(R"({{"reply":{{"type":"{}","id":{{"client":"C000","MID":"{}"}}}}}})", type, mid));
+  }
+  client_records& add(int at_ms, const std::string& type, const std::string& content) {
+    text += message(++last_id, 0, "0000", "network", "router", type, at_ms * 1'000'000, content);
+    return *this;
+  }
+  std::string retries() const {
+    std::string found;
+    for (const auto& [first, next] : trace::retried_requests(trace::timeline({trace::read(text)})))
+      found += fmt::format("{}{}{}", found.empty() ? "" : " ", first, next);
+    return found;
+  }
+
+  std::string text = header_line("0000");
+  int last_id = 0;
+};
 
 } // namespace
 
@@ -210,6 +265,77 @@ TEST_CASE("timeline: aligns the clocks of different machines and links peer mess
     CHECK(timeline.cause_of(timeline.records()[arrival]) == &timeline.records()[arrival - 1]);
   CHECK(timeline.cause_of(timeline.records()[8]) ==
         &timeline.records()[6]); // the first file ends between them
+}
+
+TEST_CASE("reader: the runs of different boots are in the order of their dates, whatever their uptimes") {
+  for (const std::int64_t later_uptime_s : {5, 100, 105, 900})
+    for (const std::int64_t later_s : {std::int64_t{11}, day_s})
+      CHECK(runs_of({dated_file("c", "0000", "second", later_uptime_s, day_s + later_s),
+                     dated_file("a", "0000", "first", 100, day_s),
+                     dated_file("d", "0001", "second", later_uptime_s, day_s + later_s),
+                     dated_file("b", "0001", "first", 100, day_s)}) == "ab cd");
+  CHECK(runs_of({dated_file("b", "0001", "second", 100, 2 * day_s),
+                 dated_file("a", "0000", "first", 100, day_s)}) == "a b");
+  CHECK(runs_of({dated_file("b", "0000", "boot", 100, day_s), dated_file("a", "0000", "", 100, 0)}) == "a b");
+  // The wall clock was set back between two runs of one boot.
+  CHECK(runs_of({dated_file("b", "0000", "boot", 200, day_s),
+                 dated_file("a", "0000", "boot", 100, 2 * day_s)}) == "a b");
+}
+
+TEST_CASE("reader: the files of different machines form one run, even if their wall clocks differ") {
+  for (const std::int64_t date_s : {std::int64_t{0}, day_s, day_s + 600})
+    CHECK(runs_of({dated_file("a", "0000", "x", 100, day_s), dated_file("b", "0001", "y", 7, date_s)}) ==
+          "ab");
+  CHECK(runs_of({dated_file("a", "0000", "x", 100, day_s), dated_file("c", "0000", "x", 160, day_s + 60),
+                 dated_file("b", "0001", "y", 7, day_s + 1), dated_file("d", "0001", "y", 67, day_s + 61),
+                 dated_file("e", "0002", "z", 900, day_s + 62)}) == "ab cde");
+}
+
+TEST_CASE("reader: a simulator's replicas are of its own boot") {
+  const auto simulator = dated_file("t", "", "first", 100, day_s);
+  CHECK(trace::check_same_run({simulator, dated_file("a", "0000", "second", 101, 2 * day_s)}) ==
+        "a: is from a different run than t, which is from another machine or boot");
+  const std::vector files{simulator, dated_file("a", "0000", "", 101, 0)};
+  CHECK(trace::check_same_run(files) == "");
+  CHECK(trace::timeline(files).files()[1].start_time == 101 * second_ns);
+}
+
+TEST_CASE("timeline: without common messages, dates align the clocks, also for the end of a lease") {
+  const auto lease = [](std::int64_t until_s) {
+    return fmt::format(R"({{"event":"message","id":1,"sent":{0},"begin":{0},"end":{0},)"
+                       R"("raft":{{"lease_until":{1},"term":1}}}})"
+                       "\n",
+                       900 * second_ns, until_s * second_ns);
+  };
+  const trace::timeline timeline({dated_file("a", "0000", "x", 100, day_s),
+                                  dated_file("b", "0001", "y", 900, day_s + 3, lease(901) + lease(0))});
+  CHECK(timeline.records()[0].begin == 103 * second_ns);
+  CHECK(timeline.records()[0].raft == R"({"lease_until":104000000000,"term":1})");
+  CHECK(timeline.records()[1].raft == R"({"lease_until":0,"term":1})");
+}
+
+TEST_CASE("timeline: finds a retry in the files of replicas, unless another request fits too") {
+  const auto redirected = client_records().request(0, "A").reply(1, "A");
+  const auto then = [&] { return redirected; };
+  CHECK(then().request(2, "B").retries() == "AB");
+  CHECK(then().request(2, "B").reply(3, "B", "client_fail").request(4, "C").retries() == "AB BC");
+  CHECK(then().request(2, "B").reply(3, "B", "client_ok").request(500, "C").retries() == "AB");
+  CHECK(then().request(2, "X", R"("GET","other")").request(3, "B").retries() == "AB");
+  const std::string put = R"("SET","k","v")";
+  CHECK(client_records().request(0, "A", put).reply(1, "A").request(500, "B", put).retries() == "AB");
+
+  CHECK(then().request(500, "B").retries() == "");
+  CHECK(then().request(2, "A").retries() == "");
+  CHECK(then().request(2, "B", R"("GET","k")", "C001").retries() == "");
+  CHECK(then().request(2, "B").request(3, "C").retries() == "");
+  CHECK(client_records().request(0, "A").reply(1, "A", "client_ok").request(2, "B").retries() == "");
+  CHECK(client_records()
+            .request(0, "A")
+            .request(0, "B")
+            .reply(1, "A")
+            .reply(1, "B")
+            .request(2, "C")
+            .retries() == "");
 }
 
 } // namespace troupe::test::reader_test
