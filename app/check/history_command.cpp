@@ -12,7 +12,6 @@
 #include <fmt/format.h>
 #include <fstream>
 #include <memory>
-#include <set>
 
 namespace troupe::check {
 
@@ -36,34 +35,36 @@ std::optional<history::format> parse_format(const std::string& name) {
   return std::nullopt;
 }
 
-/// Adds a put of the value to each key, before all other operations.
 void add_initial_puts(history::operations& operations, const std::string& value) {
-  const auto time =
-      std::max(std::ranges::min(operations, {}, &history::operation::call_time).call_time, INT64_MIN + 1) - 1;
-  std::set<std::string> keys;
-  for (const auto& op : operations)
-    keys.insert(op.key);
-  for (const auto& key : keys) {
-    auto& put = operations.emplace_back();
-    put.client = "--initial-value";
-    put.kind = history::operation_kind::put;
-    put.key = key;
-    put.value = value;
-    put.call_time = put.return_time = time;
-    put.completion = history::completion::ok;
-  }
+  history::add_initial_puts(operations, "--initial-value", [&](const std::string&) { return value; });
 }
 
+/// Whether no write of the operation's key had completed when it was called.
+bool sees_initial_value(const history::operations& operations, const history::operation& reader) {
+  return std::ranges::none_of(operations, [&](const history::operation& op) {
+    return op.key == reader.key && op.kind != history::operation_kind::get && op.applied &&
+           op.completion == history::completion::ok && op.return_time < reader.call_time;
+  });
+}
+
+/// Returns the value that the offending operation observed, if `--initial-value` would explain it, and
+/// otherwise an empty string. A failed write of that value is the likelier cause, which the option would
+/// hide.
 std::string possible_initial_value(const history::operations& operations,
-                                   const history::counterexample& example) {
-  if (example.conflict.empty())
+                                   const history::counterexample& example,
+                                   const history::check_limits& limits) {
+  if (example.conflict.empty() || std::ranges::any_of(example.matching_writes, history::has_failed))
     return {};
   const auto& offender = example.conflict[example.offending_index];
-  const bool follows_write = std::ranges::any_of(operations, [&](const history::operation& op) {
-    return op.key == example.key && op.kind != history::operation_kind::get && op.applied &&
-           op.completion == history::completion::ok && op.return_time < offender.call_time;
-  });
-  return follows_write ? "" : offender.result.value_or(offender.expected);
+  const auto value = offender.result.value_or(offender.expected);
+  if (value.empty() || !sees_initial_value(operations, offender))
+    return {};
+  auto seeded = operations;
+  add_initial_puts(seeded, value);
+  const auto next = history::check(seeded, limits).counterexample;
+  const bool is_contradicted = next && !next->conflict.empty() &&
+                               sees_initial_value(operations, next->conflict[next->offending_index]);
+  return is_contradicted ? "" : value;
 }
 
 checked_file check_history_file(const std::string& path, const history_options& options) {
@@ -99,7 +100,7 @@ checked_file check_history_file(const std::string& path, const history_options& 
       add_initial_puts(operations, options.initial_value);
     file.result = history::check(operations, limits);
     if (file.result.counterexample)
-      file.possible_initial_value = possible_initial_value(operations, *file.result.counterexample);
+      file.possible_initial_value = possible_initial_value(operations, *file.result.counterexample, limits);
   } catch (const history::read_error& error) {
     file.error = error.what();
     file.error_line = error.line;

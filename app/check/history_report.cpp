@@ -26,6 +26,16 @@ std::string indented(std::string_view text) {
   return out;
 }
 
+/// The option as a shell needs it. A value that cannot be printed as it is must be filled in by the user.
+std::string initial_value_option(const std::string& value) {
+  if (printable(value) != value)
+    return "it as --initial-value";
+  std::string quoted;
+  for (const char letter : value)
+    quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+  return fmt::format("--initial-value '{}'", quoted);
+}
+
 std::string_view verdict_of(const transactions::check_result& result) {
   return result.is_strictly_serializable() ? "strictly serializable" : "not strictly serializable";
 }
@@ -121,11 +131,11 @@ std::string format_text(const checked_file& file) {
                                                                   : history::time_unit::line_numbers;
     text += indented(describe(*result.counterexample, time_unit));
     if (!file.possible_initial_value.empty())
-      text += fmt::format(
-          "  no write had completed by then; if keys start with that value, pass --initial-value '{}'\n",
-          printable(file.possible_initial_value));
+      text += fmt::format("  no write had completed by then; if keys start with that value, pass {}\n",
+                          initial_value_option(file.possible_initial_value));
   } else if (result.verdict == verdict::unknown) {
-    text += indented(result.unknown_reason + "; try a higher --time-limit or --memory\n");
+    text += fmt::format("  {}; try a higher {}\n", result.unknown_reason,
+                        result.is_out_of_memory ? "--memory" : "--time-limit");
   }
   return text;
 }

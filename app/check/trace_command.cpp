@@ -24,11 +24,15 @@ struct trace_options {
 
 /// Prints the time relative to `start_time`, like the other trace tools.
 std::string describe(const trace::trace_record& record, std::int64_t start_time) {
+  const auto seconds = static_cast<double>(record.begin - start_time) / 1e9;
+  if (record.kind == trace::event_kind::network)
+    return fmt::format("{:.6f} #{} {}->{} {} MID={}", seconds, record.id, record.from, record.to, record.type,
+                       record.mid);
   const auto location = record.kind == trace::event_kind::message
                             ? fmt::format("{}/{}", record.replica, record.to)
                             : record.replica;
-  auto text = fmt::format("{:.6f} #{} {} {}", static_cast<double>(record.begin - start_time) / 1e9, record.id,
-                          location, record.kind == trace::event_kind::message ? record.type : record.event);
+  auto text = fmt::format("{:.6f} #{} {} {}", seconds, record.id, location,
+                          record.kind == trace::event_kind::message ? record.type : record.event);
   if (!record.content.empty())
     text += " " + trace::parse(record.content).print();
   if (!record.raft.empty())
@@ -66,7 +70,11 @@ exit_status check_linearizability(const trace::client_history& clients, double l
   if (result.counterexample)
     fmt::print("{}\n", result.counterexample->message);
   if (!result.unknown_reason.empty())
-    fmt::print("{}; try a higher --time-limit\n", result.unknown_reason);
+    fmt::print("{}; {}\n", result.unknown_reason,
+               result.is_out_of_memory
+                   ? "convert the trace with `troupe-trace export --to history`, and give "
+                     "`troupe-check history` a higher --memory"
+                   : "try a higher --time-limit");
   return result.verdict == history::verdict::linearizable ? check_passed
          : result.verdict == history::verdict::unknown    ? check_unknown
                                                           : check_failed;

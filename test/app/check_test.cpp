@@ -4,6 +4,7 @@
 
 #include <array>
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 namespace troupe::test::check_test {
@@ -57,6 +58,48 @@ TEST_CASE("a register can have an initial value, and an early read of one gets a
   CHECK(check(dir, {"history", "--initial-value", "2", "-"}, read + write).status == 1);
 }
 
+TEST_CASE("a read of a failed write's value shows that write, and gets no hint that would hide it") {
+  const temp_directory dir;
+  const auto report = [&](const std::string& writes) {
+    const auto result = check(dir, {"history", "-"},
+                              writes + R"({"op":"get","key":"k","call":8,"done":9,"end":"ok","result":"2"})");
+    CHECK(result.status == 1);
+    CHECK_FALSE(contains(result.out, "--initial-value"));
+    return result.out;
+  };
+  const auto write = [](const std::string& fields, int at) {
+    return fmt::format("{{\"key\":\"k\",{},\"call\":{},\"done\":{}}}\n", fields, at, at + 1);
+  };
+  const std::string refused = R"("op":"put","value":"2","end":"refused")";
+  CHECK(contains(report(write(refused, 1)), R"(put "2", refused)"));
+  CHECK(contains(report(write(refused, 8)), R"(put "2", refused)"));
+  CHECK(contains(report(write(R"("op":"append","value":"2","end":"refused")", 1)), R"(append "2", refused)"));
+  CHECK(contains(report(write(R"("op":"cas","expected":"1","value":"2","end":"ok","applied":false)", 1)),
+                 R"(cas "1" -> "2", not applied)"));
+  const auto overwritten =
+      write(R"("op":"put","value":"2","end":"ok")", 2) + write(R"("op":"put","value":"3","end":"ok")", 4);
+  CHECK(contains(report(overwritten + write(refused, 6)), "refused"));
+  CHECK_FALSE(contains(report(write(refused, 0) + overwritten), "refused"));
+}
+
+TEST_CASE("the hint for an initial value is given only if it helps, and can be pasted into a shell") {
+  const temp_directory dir;
+  const auto get = [](const std::string& key, const std::string& result, int at) {
+    return fmt::format(R"({{"op":"get","key":"{}","call":{},"done":{},"end":"ok","result":"{}"}})"
+                       "\n",
+                       key, at, at + 1, result);
+  };
+  for (const auto& history : {get("k", "", 1) + get("k", "2", 3), get("a", "1", 1) + get("b", "2", 3)})
+    CHECK_FALSE(contains(check(dir, {"history", "-"}, history).out, "--initial-value"));
+  const std::string other_failure = R"({"op":"put","key":"k","value":"3","call":1,"done":2,"end":"refused"})";
+  for (const std::string value : {"-1", "it's $HOME", "[1, 2]", "--json"}) {
+    const auto out = check(dir, {"history", "-"}, get("k", value, 3) + other_failure).out;
+    const auto option = out.substr(out.find("--initial-value"));
+    CHECK_MESSAGE(run_process(dir, {"/bin/sh", "-c", "'" TROUPE_CHECK "' history in " + option}).status == 0,
+                  option);
+  }
+}
+
 TEST_CASE("a history in which nothing succeeded does not pass") {
   const temp_directory dir;
   for (const std::string call : {":f :write :value 1}\n", ":f :txn :value [[:append :x 1]]}\n"})
@@ -86,12 +129,10 @@ TEST_CASE("exit status is 0 for linearizable, 1 for not linearizable and 2 for u
   CHECK(bad.err.empty());
   const auto hard = check(dir, {"history", "--memory", "1", "hard"});
   CHECK(hard.status == 2);
-  CHECK(hard.out ==
-        "hard: unknown\n  key \"k\": memory limit exceeded; try a higher --time-limit or --memory\n");
+  CHECK(hard.out == "hard: unknown\n  key \"k\": memory limit exceeded; try a higher --memory\n");
   const auto slow = check(dir, {"history", "--time-limit", "0.001", "hard"});
   CHECK(slow.status == 2);
-  CHECK(slow.out ==
-        "hard: unknown\n  key \"k\": time limit exceeded; try a higher --time-limit or --memory\n");
+  CHECK(slow.out == "hard: unknown\n  key \"k\": time limit exceeded; try a higher --time-limit\n");
 }
 
 TEST_CASE("each file gets a verdict and the highest exit status wins") {

@@ -70,6 +70,18 @@ TEST_CASE_FIXTURE(user_directory, "user: a chaos run that breaks the user's inva
   run("troupe-check trace t/invariant-seed1-2.jsonl", 1, {"too many"});
 }
 
+TEST_CASE_FIXTURE(user_directory, "user: what verify finds much later leads to its command") {
+  run("TROUPE_TRACE_DIR=. user_tests -tc='late verify,forgets'", 1);
+  run("troupe-check trace late*", 1, {"too many", "->C000 ok MID=M4\n"});
+  run("troupe-check trace forgets*", 1, {"complete snapshots", "->C000 ok MID=M1\n"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: the keys that a store begins with are no violation") {
+  run("TROUPE_TRACE_DIR=. user_tests -tc='initial keys'", 0);
+  run("troupe-check trace initial*", 2, {"began with keys"});
+  run("troupe-trace export --to history initial*", 2, {"began with keys"});
+}
+
 TEST_CASE_FIXTURE(user_directory, "user: a trace that cannot be written gets one error") {
   write("file", "start 1 replica\n");
   run("TROUPE_TRACE_DIR=file/t user_tests -tc=fixture", 1, {"TROUPE_TRACE_DIR: file/t: Not a directory"});
@@ -120,8 +132,21 @@ TEST_CASE_FIXTURE(user_directory, "user: no replica erases an earlier trace, and
     cluster.kill({{0}});
   }
   run("troupe-check trace " + files, 3, {"\n  2 ", "the files are of 2 runs: choose one with --run"});
+  const auto header = run("head -q -n 1 t* | head -n 1", 0);
+  CHECK(contains(header, R"("clock":")" + file_contents("/proc/sys/kernel/random/boot_id").substr(0, 36)));
+  CHECK_FALSE(contains(run("troupe-check trace " + files, 3), "unknown"));
   run("troupe-trace stats --run 2 " + files, 0, {".2: "});
   run("troupe-trace stats --run 3 " + files, 2, {"--run 3: the files are of 2 runs"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: the runs before and after a reboot are listed with their dates") {
+  const auto header = [](const std::string& clock, const std::string& uptime_s, const std::string& date_s) {
+    return R"({"event":"header","format":4,"mode":"real","replica":"0000","clock":")" + clock +
+           R"(","began":)" + uptime_s + R"(000000000,"date":)" + date_s + "000}\n";
+  };
+  write("t.0000", header("first", "900", "1700000000"));
+  write("t.0000.2", header("second", "20", "1700086400"));
+  run("troupe-check trace t", 3, {"  1  2023-11-14 22:13:20 ", "t.0000\n  2  2023-11-15 22:13:20 "});
 }
 
 TEST_CASE_FIXTURE(user_directory, "user: a run with too few messages names the policy that passes it") {

@@ -1,6 +1,7 @@
 // Test cases as a user writes them. Most fail on purpose: user_test.cpp and app/web/test/sources.test.ts read
 // their output and their traces.
 
+#include "testkit/check/history/linearizable.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 
 #include <cstdlib>
@@ -116,4 +117,27 @@ TEST_CASE("invariant") {
   CHECK(testkit::run_chaos({.make_state = make_counter,
                             .make_command = [](random_source&) { return command{"ADD"}; },
                             .invariant = is_small}) == std::nullopt);
+}
+
+TEST_CASE("late verify") {
+  const auto is_small = [](state_machine& state) {
+    return static_cast<counter&>(state).writes < 5 ? std::nullopt : std::optional<std::string>("too many");
+  };
+  testkit::test_cluster cluster({.make_state = make_counter, .invariant = is_small});
+  for (int i = 0; i < 7; ++i)
+    cluster.execute({"ADD"});
+  cluster.run_for(20s);
+  CHECK(cluster.verify().empty());
+}
+
+TEST_CASE("initial keys") {
+  testkit::test_cluster cluster({.make_state = [] {
+    auto store = actors::make_key_value_store();
+    store->apply({"SET", "k", "blue"}, {{}, {}, {}, request_id{}});
+    return store;
+  }});
+  CHECK(cluster.get("k") == "blue");
+  cluster.put("k", "red");
+  CHECK(cluster.verify().empty());
+  CHECK(history::check(cluster.history()).verdict == history::verdict::linearizable);
 }

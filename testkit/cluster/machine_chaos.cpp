@@ -18,8 +18,21 @@ namespace {
 constexpr std::uint64_t command_rng_stream = 208;
 constexpr std::uint64_t log_clock_rng_stream = 209;
 constexpr std::size_t max_shrink_reruns = 500;
+constexpr std::size_t max_sequence_reruns = 3'000; // a single replica without faults is fast
 constexpr std::size_t confirming_reruns = 5;
 constexpr std::size_t max_report_line_bytes = 200;
+constexpr std::string_view sequence_prefix = "sequence:";
+
+/// The faults and requests of a run, and how they are executed.
+struct trial {
+  chaos::schedule plan;
+  bool is_sequence = false; ///< see `as_sequence`
+
+  std::size_t size() const { return plan.faults.size() + plan.requests.size(); }
+  std::string keep() const {
+    return std::string(is_sequence ? sequence_prefix : "") + chaos::selection_of(plan);
+  }
+};
 
 /// Lets minutes to months of log time pass in half of the runs, whose requests span at most 20 s. The steps
 /// of one run have one scale, so that a lease of any length is seen both shortly before and after its end.
@@ -54,22 +67,67 @@ chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) 
   auto make_command = options.make_command; // NOLINT(performance-unnecessary-copy-initialization): has state
   for (auto& request : plan.requests)
     request.command = make_command(rng);
-  try {
-    if (!options.keep.empty())
-      chaos::apply_selection(plan, options.keep);
-  } catch (const std::invalid_argument& error) {
-    throw_usage_error("option keep", error.what());
-  }
   return plan;
 }
 
-std::string describe_replay(const chaos::schedule& plan) {
-  return fmt::format(R"(replay with .seed = {}, .keep = "{}")", plan.seed, chaos::selection_of(plan));
+/// Keeps only these requests, in this order, and of the faults only the steps of the log time.
+trial select_sequence(chaos::schedule plan, const std::vector<std::size_t>& order) {
+  std::erase_if(plan.faults,
+                [](const auto& fault) { return fault.kind != chaos::fault_kind::log_clock_step; });
+  const auto all = std::exchange(plan.requests, {});
+  for (const auto number : order)
+    plan.requests.push_back(*std::ranges::find(all, number, &chaos::planned_request::number));
+  return {std::move(plan), true};
+}
+
+/// Applies the option `keep`, which must not be empty.
+trial apply_keep(chaos::schedule plan, std::string_view keep) try {
+  const bool is_sequence = keep.starts_with(sequence_prefix);
+  keep.remove_prefix(is_sequence ? sequence_prefix.size() : 0);
+  std::vector<std::size_t> order;
+  for (auto rest = keep; is_sequence && !rest.empty();) {
+    const auto item = rest.substr(0, rest.find(','));
+    rest.remove_prefix(std::min(rest.size(), item.size() + 1));
+    auto part = plan;
+    chaos::apply_selection(part, item);
+    for (const auto& request : part.requests)
+      order.push_back(request.number);
+  }
+  chaos::apply_selection(plan, keep);
+  return is_sequence ? select_sequence(std::move(plan), order) : trial{std::move(plan)};
+} catch (const std::invalid_argument& error) {
+  throw_usage_error("option keep", error.what());
+}
+
+/// Lets a single replica execute the requests one after another, so that no removal reorders the others.
+/// Each keeps its time as far as the order allows, because leases depend on it.
+chaos::schedule as_sequence(chaos::schedule plan) {
+  constexpr duration gap = std::chrono::milliseconds(1); // more than a request takes
+  plan.setup.replicas = 1;
+  plan.setup.clock_rates.clear();
+  plan.setup.clock_offsets.clear();
+  plan.setup.network = plan.setup.client_network = {};
+  plan.setup.storage_latency = {};
+  duration previous{0};
+  for (auto& request : plan.requests) {
+    previous = request.at = std::max(request.at, previous + gap);
+    request.to = no_replica;
+    request.retry.retry_after = {};
+  }
+  plan.fault_phase = std::max(plan.fault_phase, previous + gap);
+  return plan;
+}
+
+chaos::schedule schedule_of(const trial& run) { return run.is_sequence ? as_sequence(run.plan) : run.plan; }
+
+std::string describe_replay(const trial& run) {
+  return fmt::format(R"(replay with .seed = {}, .keep = "{}")", run.plan.seed, run.keep());
 }
 
 /// @param path  of its trace; empty for none
-chaos::run_result run_plan(chaos::schedule plan, const std::string& path = {}) {
-  plan.setup.description = fmt::format("{}; {}", describe_replay(plan), describe_trace(path));
+chaos::run_result run_trial(const trial& run, const std::string& path = {}) {
+  auto plan = schedule_of(run);
+  plan.setup.description = fmt::format("{}; {}", describe_replay(run), describe_trace(path));
   if (path.empty())
     return chaos::run_schedule(plan);
   trace_file file(path, plan.seed, plan.setup.replicas, actors::virtual_epoch);
@@ -78,46 +136,71 @@ chaos::run_result run_plan(chaos::schedule plan, const std::string& path = {}) {
   return result;
 }
 
-chaos_failure make_failure(const chaos::schedule& plan, const chaos::run_result& result,
-                           const std::string& path) {
+chaos_failure make_failure(const trial& run, const chaos::run_result& result, const std::string& path) {
+  const auto plan = schedule_of(run);
   const auto& violation = result.violations.front();
   auto report = fmt::format("{}\n", violation);
   for (const auto& fault : plan.faults)
     report += fmt::format("  {}\n", chaos::describe(fault));
   for (const auto& request : plan.requests)
     report += fmt::format("  {}\n", printable(chaos::describe(plan, request), max_report_line_bytes));
-  report += fmt::format("{}\n{}", describe_trace(path), describe_replay(plan));
-  return {plan.seed, chaos::selection_of(plan), violation, std::move(report), path};
+  report += fmt::format("{}\n{}", describe_trace(path), describe_replay(run));
+  return {plan.seed, run.keep(), violation, std::move(report), path};
 }
 
 /// Everything else in a run is deterministic, so only the state machine can change its result.
-void blame_nondeterminism(const chaos::schedule& plan, chaos::run_result& failed) {
+void blame_nondeterminism(const trial& run, chaos::run_result& failed) {
   constexpr std::string_view invariant = "deterministic state machine";
   for (std::size_t i = 0; i < confirming_reruns && failed.violated_invariant() != invariant; ++i)
-    if (const auto again = run_plan(plan);
+    if (const auto again = run_trial(run);
         again.hash != failed.hash || again.violated_invariant() != failed.violated_invariant())
       failed.violations.front() =
           fmt::format("{}: the same run has different results, so a replay may pass. One was: {}", invariant,
                       failed.violations.front());
 }
 
+struct failed_trial {
+  trial run;
+  chaos::run_result result;
+};
+
 /// Keeps the result of the last rerun that failed, because a state machine that is not deterministic might
 /// pass if it ran once more.
-chaos_failure shrink_failure(const chaos::schedule& plan, chaos::run_result failed) {
-  const auto invariant = failed.violated_invariant();
+failed_trial shrink_trial(failed_trial failed) {
+  const auto invariant = failed.result.violated_invariant();
   const auto rerun = [&](const chaos::schedule& smaller) {
-    auto result = run_plan(smaller);
+    auto result = run_trial({smaller, failed.run.is_sequence});
     auto violated = result.violated_invariant();
     if (violated == invariant)
-      failed = std::move(result);
+      failed.result = std::move(result);
     return violated;
   };
-  const auto shrunk = chaos::shrink(plan, invariant, rerun, max_shrink_reruns);
-  blame_nondeterminism(shrunk.schedule, failed);
-  const auto path = create_trace_in_directory(plan.seed);
+  auto& plan = failed.run.plan;
+  plan = failed.run.is_sequence ? chaos::shrink_sequence(plan, invariant, rerun, max_sequence_reruns).schedule
+                                : chaos::shrink(plan, invariant, rerun, max_shrink_reruns).schedule;
+  return failed;
+}
+
+/// Shrinks the commands that the run has executed, if they fail in the same way as a sequence.
+std::optional<failed_trial> shrink_as_sequence(const failed_trial& failed) {
+  auto sequence = select_sequence(failed.run.plan, failed.result.execution_order);
+  auto result = run_trial(sequence);
+  if (result.violated_invariant() != failed.result.violated_invariant())
+    return std::nullopt;
+  return shrink_trial({std::move(sequence), std::move(result)});
+}
+
+/// In a cluster, removing a request or a fault changes which of the others commit, and in which order. A bug
+/// in the state machine's logic therefore often shrinks further as a sequence.
+chaos_failure shrink_failure(failed_trial failed) {
+  auto best = shrink_trial(std::move(failed));
+  if (auto sequence = shrink_as_sequence(best); sequence && sequence->run.size() < best.run.size())
+    best = std::move(*sequence);
+  blame_nondeterminism(best.run, best.result);
+  const auto path = create_trace_in_directory(best.run.plan.seed);
   if (!path.empty())
-    run_plan(shrunk.schedule, path);
-  return make_failure(shrunk.schedule, failed, path);
+    run_trial(best.run, path);
+  return make_failure(best.run, best.result, path);
 }
 
 } // namespace
@@ -127,10 +210,11 @@ std::optional<chaos_failure> run_chaos(const chaos_options& options) {
   check_usage(options.runs > 0, "runs is 0, so nothing would be tested");
   const bool is_replay = !options.keep.empty();
   for (std::size_t run = 0; run < (is_replay ? 1 : options.runs); ++run) {
-    const auto plan = make_schedule(options, options.seed + run);
-    const auto path = create_trace_in_directory(plan.seed);
-    if (auto result = run_plan(plan, path); !result.passed())
-      return is_replay ? make_failure(plan, result, path) : shrink_failure(plan, std::move(result));
+    auto plan = make_schedule(options, options.seed + run);
+    const auto chosen = is_replay ? apply_keep(std::move(plan), options.keep) : trial{std::move(plan)};
+    const auto path = create_trace_in_directory(chosen.plan.seed);
+    if (auto result = run_trial(chosen, path); !result.passed())
+      return is_replay ? make_failure(chosen, result, path) : shrink_failure({chosen, std::move(result)});
   }
   return std::nullopt;
 }

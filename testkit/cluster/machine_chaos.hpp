@@ -42,7 +42,9 @@ struct chaos_options {
 /// A run that has failed.
 struct chaos_failure {
   std::uint64_t seed = 0;
-  std::string keep;      ///< the faults and requests that remain after shrinking, such as "f3,r7-8"
+  /// The faults and requests that remain after shrinking, such as "f3,r7-8". With "sequence:r8,r7", a single
+  /// replica executes the requests in that order.
+  std::string keep;
   std::string violation; ///< the first one of the shrunk run, as "invariant: details"
   /// The violation, the remaining faults and requests, and the options that replay them, in several lines.
   std::string report;

@@ -69,6 +69,8 @@ networked_cluster::networked_cluster(cluster_setup options)
   if (const auto& machine = *machine_; typeid(machine) != typeid(actors::key_value_store)) {
     trace_note("state_machine", "custom");
     registration().report_crashes(options.description.empty() ? describe_run() : options.description);
+  } else if (recorder() && serialize(*machine_) != serialize(*actors::make_key_value_store())) {
+    trace_note("state_machine", "has initial keys"); // the tools would replay the log on an empty store
   }
   trace_links(network_);
   network_.change_at_once([&] {
@@ -156,6 +158,8 @@ void networked_cluster::record_delivery_status(replica_id from, replica_id to, s
     recorder()->record_event({to_string(from), to_string(to), to_string(status), labels.type, labels.mid,
                               bytes.size(), labels.key, network_.current_arrival()},
                              now());
+    if (is_client(from))
+      request_records_.try_emplace(labels.mid, trace::current);
     if (status == delivery_status::held)
       held_causes_[network_.held_view().back().number] = trace::current;
   }
@@ -286,6 +290,8 @@ void networked_cluster::on_reply(const json::envelope& reply) {
     if (!tracked.replied_at) {
       tracked.replied_at = next_timestamp();
       tracked.reply = {reply.src, reply.value};
+      if (recorder())
+        request_records_[tracked.mid] = trace::current;
     } else if (!is_read(tracked.command) && reply.value && tracked.reply->value &&
                reply.value != tracked.reply->value)
       add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {} and {}",
@@ -339,6 +345,10 @@ history::operations networked_cluster::history() const {
       history::record_reply(*operation, tracked.replied_at->since_start.count(), tracked.reply->value);
     result.push_back(std::move(*operation));
   }
+  if (auto* const initial = dynamic_cast<actors::key_value_store*>(machine_.get()))
+    history::add_initial_puts(result, "make_state", [&](const std::string& key) {
+      return initial->read({"GET", key}, {});
+    });
   return result;
 }
 
@@ -351,21 +361,30 @@ std::vector<std::string> networked_cluster::verify() {
   return found;
 }
 
+/// Records the violation as an effect of the request, and returns it. A replay finds it long after that.
+std::string networked_cluster::trace_with_cause(std::string violation, const request_id& request) {
+  const auto found = request_records_.find(request.mid);
+  const trace::context_scope cause(found == request_records_.end() ? trace::context{} : found->second);
+  trace_violations({violation});
+  return violation;
+}
+
 std::vector<std::string> networked_cluster::find_violations_or_exception() {
   const caller_scope scope(*this, caller::actor);
   std::string reason = "an unknown exception";
+  request_id current;
   try {
-    return find_violations();
+    return find_violations(current);
   } catch (const std::exception& error) {
     reason = error.what();
   } catch (...) { // NOLINT(bugprone-empty-catch): it keeps the default reason
   }
   auto result = violations();
-  result.insert(result.begin(), "state machine does not throw: " + reason);
+  result.insert(result.begin(), trace_with_cause("state machine does not throw: " + reason, current));
   return result;
 }
 
-std::vector<std::string> networked_cluster::find_violations() {
+std::vector<std::string> networked_cluster::find_violations(request_id& current) {
   const auto& log = committed();
   const bool is_replayable =
       std::count(log.begin(), log.end(), nullptr) == 0; // else a part is known only as a snapshot
@@ -375,22 +394,25 @@ std::vector<std::string> networked_cluster::find_violations() {
   if (is_replayable && settings().wire == wire_format::binary)
     if (auto violation = replay::check_machine(observations, log, settings().make_state)) {
       auto result = violations();
-      result.insert(result.begin(), std::move(*violation));
+      result.insert(result.begin(), trace_with_cause(std::move(violation->text), violation->request));
       return result;
     }
   compare_replicas();
   auto result = violations();
   if (!is_replayable)
     return result;
-  if (auto violation = find_late_retry()) { // the replay would blame the replies that follow from it
-    result.insert(result.begin(), std::move(*violation));
+  if (auto violation = find_late_retry(current)) { // the replay would blame the replies that follow from it
+    result.insert(result.begin(), trace_with_cause(std::move(*violation), current));
     return result;
   }
+  current = {};
   const auto replayed = settings().make_state();
-  for (auto& violation : replay::check(observations, log, *replayed))
-    result.push_back(std::move(violation));
-  if (auto violation = invariant_ ? find_broken_invariant() : std::nullopt)
-    result.push_back(std::move(*violation));
+  for (auto& violation : replay::check(observations, log, *replayed, &current))
+    result.push_back(trace_with_cause(std::move(violation.text), violation.request));
+  current = {};
+  if (auto violation = invariant_ ? find_broken_invariant(current) : std::nullopt)
+    result.push_back(trace_with_cause(std::move(*violation), current));
+  current = {};
   if (result.empty())
     if (auto violation = compare_with_replay(*replayed))
       result.push_back(std::move(*violation));
@@ -398,7 +420,7 @@ std::vector<std::string> networked_cluster::find_violations() {
 }
 
 /// Replays the log, which has every state that a replica has had.
-std::optional<std::string> networked_cluster::find_broken_invariant() const {
+std::optional<std::string> networked_cluster::find_broken_invariant(request_id& current) const {
   const auto machine = settings().make_state();
   if (const auto error = invariant_(*machine))
     return "custom invariant: in the initial state: " + *error;
@@ -407,6 +429,7 @@ std::optional<std::string> networked_cluster::find_broken_invariant() const {
     const auto request = decode_request(*entry);
     if (!request || !applied.insert(request->id).second)
       continue;
+    current = request->id;
     const actors::running_command running(request->command);
     machine->apply(request->command, {entry->index, entry->term, entry->time, request->id});
     if (const auto error = invariant_(*machine))
@@ -418,7 +441,7 @@ std::optional<std::string> networked_cluster::find_broken_invariant() const {
 }
 
 /// Finds a write that has entered the log again after the replicas had evicted its reply.
-std::optional<std::string> networked_cluster::find_late_retry() const {
+std::optional<std::string> networked_cluster::find_late_retry(request_id& current) const {
   if (requests_.size() <= actors::exactly_once::max_cached_per_client)
     return std::nullopt;
   auto limits = settings().router;
@@ -430,6 +453,7 @@ std::optional<std::string> networked_cluster::find_late_retry() const {
     const auto request = decode_request(*entry);
     if (!request)
       continue;
+    current = request->id;
     if (!applied.insert(request->id).second && !replayed.find_applied(request->id))
       return fmt::format("applied exactly once: {} of {} was retried after the replicas had evicted its "
                          "reply; raise the option router.reply_overflow_bytes",

@@ -49,6 +49,8 @@ class networked_cluster : public replica_cluster {
   static std::string mid_of(request_number request_no);
   /// Returns the request with this MID, or null.
   const tracked_request* find_request(const std::string& mid) const;
+  /// Whether the state machine takes the command for a read.
+  bool is_read(const command& cmd) const;
 
   // ---- test_cluster.hpp describes the following
 
@@ -84,19 +86,20 @@ class networked_cluster : public replica_cluster {
   void try_send(request_number request_no, replica_id to);
   void schedule_retry(request_number request_no, duration delay);
   void on_reply(const json::envelope& reply);
-  std::vector<std::string> find_violations();
+  /// @param current  set to the request that a state machine is executing, so that an exception has a cause
+  std::vector<std::string> find_violations(request_id& current);
   std::vector<std::string> find_violations_or_exception();
-  std::optional<std::string> find_broken_invariant() const;
-  std::optional<std::string> find_late_retry() const;
+  std::optional<std::string> find_broken_invariant(request_id& current) const;
+  std::optional<std::string> find_late_retry(request_id& current) const;
+  std::string trace_with_cause(std::string violation, const request_id& request);
   std::optional<std::string> compare_with_replay(state_machine& replayed);
   replica_id random_replica();
   instant next_timestamp();
-  bool is_read(const command& cmd) const;
 
   random_source rng_;
   raft::options raft_options_;
   bool checks_datagrams_;
-  std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
+  std::unique_ptr<state_machine> machine_; ///< stays in the initial state
   virtual_network network_;
   virtual_network::status_hook on_delivery_status_;
   std::deque<tracked_request> requests_;
@@ -104,6 +107,8 @@ class networked_cluster : public replica_cluster {
   std::map<replica_id, replica_id> leader_hints_; ///< by client
   instant last_timestamp_{};
   state_invariant invariant_;
+  /// With a trace: the record of each request's reply, or else of its first sending. By MID.
+  std::map<std::string, trace::context> request_records_;
   // With a trace, these link the delivery of a held message to its sending.
   std::map<std::uint64_t, trace::context> held_causes_;                       ///< by number
   std::map<std::pair<replica_id, std::string>, std::uint64_t> taken_numbers_; ///< by receiver and bytes

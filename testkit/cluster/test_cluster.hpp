@@ -294,7 +294,8 @@ class test_cluster {
   std::vector<std::string> verify();
   /// Names the seed, and the trace file or the command that records one, for the message of a failed test.
   std::string describe_run() const;
-  /// Returns the operations on the default state machine, for the linearizability checker.
+  /// Returns the operations on the default state machine, for the linearizability checker. Each of their
+  /// keys that `make_state` has set gets a put before all of them.
   history::operations history() const;
 
   // ---- unstable: the results need testkit/cluster/networked_cluster.hpp, which includes CAF

@@ -191,6 +191,8 @@ bool virtual_cluster::try_flip_bit(replica_id id, std::uint64_t selector, call_n
 
 bool virtual_cluster::try_zero_log_tail(replica_id id, call_name call) {
   check_durable(call);
+  if (controlled_node(id, call).process) // a crash would not do
+    throw_usage_error(call, fmt::format("{} is running; call shut_down first", to_string(id)));
   auto& node = stopped_node(id, call);
   const auto log = intact_log(node);
   if (!log)
@@ -198,15 +200,21 @@ bool virtual_cluster::try_zero_log_tail(replica_id id, call_name call) {
   auto& files = *node.storage.disk;
   const auto marker = disk::read_metadata<disk::shutdown_marker>(files);
   const auto& last = log->segments.back();
-  if (!marker || marker->segment != last.number || marker->durable_bytes <= last.last_batch_offset)
+  if (!marker || marker->segment != last.number)
     return false;
   const auto name = disk::segment_name(last.number);
-  const auto tail = files.read(name).substr(last.last_batch_offset);
-  files.overwrite(name, last.last_batch_offset, std::string(tail.size(), '\0'));
+  const auto contents = files.read(name);
+  // `last_batch_offset` may be that of the empty batch which marks the previous one as durable.
+  std::optional<std::size_t> batch;
+  for (auto next = disk::find_batch(contents, last.key, 0); next && *next < marker->durable_bytes;
+       next = disk::find_batch(contents, last.key, *next + 1))
+    batch = next;
+  if (!batch)
+    return false;
+  const auto tail = contents.substr(*batch);
+  files.overwrite(name, *batch, std::string(tail.size(), '\0'));
   trace_fault(id, "the end of its log is zeroed");
-  node.storage.undo_damage = [&files, name, tail, offset = last.last_batch_offset] {
-    files.overwrite(name, offset, tail);
-  };
+  node.storage.undo_damage = [&files, name, tail, offset = *batch] { files.overwrite(name, offset, tail); };
   return true;
 }
 

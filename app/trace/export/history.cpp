@@ -21,7 +21,8 @@ client_history finish_history(history_collector& clients) {
     throw export_error("the trace contains no client requests");
   if (observed.has_custom_state)
     throw export_error(
-        "histories support only the key-value store, but the trace is of a custom state machine");
+        "histories support only a key-value store that starts empty, but the replicas ran a custom state "
+        "machine, or began with keys");
   if (observed.has_other_commands) {
     const auto other = std::find_if(observed.observations.begin(), observed.observations.end(),
                                     [](const auto& op) { return !history::from_command(op.command); });

@@ -120,9 +120,13 @@ verdict check_run(const trace::timeline& timeline, bool is_foreign, std::chrono:
         outcome.rows.push_back(row_of(timeline, *record));
   }
   check_history(timeline, limit, outcome);
-  // A linearizability violation is recorded at the end of the run. Highlight the offending reply instead.
-  if (!outcome.culprits.empty() && !outcome.rows.empty() && violation->events.back()->event == "violation")
+  if (!violation || violation->events.back()->event != "violation")
+    return outcome;
+  // Such a violation may be recorded at the end of the run. Show the offending reply or request instead.
+  if (!outcome.culprits.empty())
     outcome.rows.clear();
+  else
+    outcome.rows.resize(1);
   return outcome;
 }
 

@@ -201,6 +201,18 @@ TEST_CASE("report: retries with different MIDs form one operation") {
   CHECK(report.header["verdict"]["state"].GetString() == std::string("ok"));
 }
 
+TEST_CASE("report: a violation that was found later is shown at the reply that caused it") {
+  const auto report = report_of(
+      line(1, 0, "0000", "router", "network", "send_reply", reply_json("A", "client_ok", "")) +
+      R"({"event":"network","id":2,"cause":1,"at":1000002000,"from":"0000","to":"C000","type":"ok","MID":"A"})"
+      "\n"
+      R"({"event":"violation","id":3,"cause":2,"at":21000000000,"text":"custom invariant: broken"})"
+      "\n");
+  const auto rows = report.header["verdict"]["rows"].GetArray();
+  REQUIRE(rows.Size() == 1);
+  CHECK(rows[0].GetInt() == 1);
+}
+
 TEST_CASE("report: without replica traces, shows network events and checks no invariants") {
   auto network_line = [n = 0](const std::string& from, const std::string& to, const std::string& type,
                               const std::string& mid, const std::string& key = "") mutable {

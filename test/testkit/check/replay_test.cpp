@@ -27,7 +27,7 @@ struct replay_fixture {
   }
   std::string first_violation() const {
     actors::key_value_store state;
-    const auto found = replay::check(observations, log, state);
+    const auto found = replay::texts_of(replay::check(observations, log, state));
     return found.empty() ? "" : found.front().substr(0, found.front().find(':'));
   }
 };

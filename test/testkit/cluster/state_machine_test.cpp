@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <cstdlib>
 #include <map>
@@ -253,6 +254,63 @@ struct shop : small_state_machine<shop> {
   std::set<std::string> stock;
   std::uint64_t sales = 0;
 };
+
+/// A stack whose invariant is that it holds fewer than five items.
+struct stack : small_state_machine<stack> {
+  static std::optional<std::string> audit(state_machine& state) {
+    return dynamic_cast<stack&>(state).depth < 5 ? std::nullopt : std::optional<std::string>("too deep");
+  }
+  bool is_read(const command& cmd) const override { return cmd[0] == "DEPTH"; }
+  std::string read(const command&, wall_time) override { return std::to_string(depth); }
+  std::string apply(const command& cmd, const apply_context&) override {
+    depth = cmd[0] == "PUSH" ? depth + 1 : depth - std::min<std::uint64_t>(depth, 1);
+    return "";
+  }
+  void save(std::string& out) const { write_number(out, depth); }
+  void load(snapshot_parser& in) { depth = in.number(); }
+  std::uint64_t depth = 0;
+};
+
+/// A walk on a ring of eleven places, whose invariant is that it never takes five steps of a fixed route.
+/// Removing any earlier step moves the route's start.
+struct walk : small_state_machine<walk> {
+  static std::optional<std::string> audit(state_machine& state) {
+    return dynamic_cast<walk&>(state).matched < 5 ? std::nullopt : std::optional<std::string>("found");
+  }
+  bool is_read(const command& cmd) const override { return cmd[0] == "DEPTH"; }
+  std::string read(const command&, wall_time) override { return std::to_string(place); }
+  std::string apply(const command& cmd, const apply_context&) override {
+    constexpr std::array<std::uint64_t, 6> route{1, 2, 1, 2, 3, 0};
+    place = (place + (cmd[0] == "PUSH" ? 1 : 10)) % 11;
+    matched = place == route.at(matched) ? std::min<std::uint64_t>(matched + 1, 5) : place == 1 ? 1 : 0;
+    return "";
+  }
+  void save(std::string& out) const {
+    write_number(out, place);
+    write_number(out, matched);
+  }
+  void load(snapshot_parser& in) {
+    place = in.number();
+    matched = in.number();
+  }
+  std::uint64_t place = 0;
+  std::uint64_t matched = 0;
+};
+
+template <class Machine>
+void check_shrinks_to_few_requests(std::uint64_t seed) {
+  const auto make_command = [](random_source& rng) {
+    return command{std::array{"PUSH", "POP", "DEPTH"}.at(rng.below(3))};
+  };
+  testkit::chaos_options options{
+      .make_state = make<Machine>, .make_command = make_command, .seed = seed, .invariant = Machine::audit};
+  const auto failure = testkit::run_chaos(options).value();
+  CAPTURE(failure.report);
+  CHECK(std::ranges::count(failure.report, '\n') - 2 <= 8); // faults and requests
+  options.seed = failure.seed;
+  options.keep = failure.keep;
+  CHECK(testkit::run_chaos(options).value().report == failure.report);
+}
 
 /// Appends to the key `k`, and loses the reply. Retries that after other writes from this many clients.
 void retry_append_late(testkit::test_cluster& cluster, std::size_t writes, std::size_t clients) {
@@ -561,6 +619,24 @@ TEST_CASE("state machine: a failure is shrunk, and its seed replays it") {
   CHECK(testkit::run_chaos(options).value().report == failure.report);
   options.keep = "none";
   CHECK_FALSE(testkit::run_chaos(options));
+}
+
+TEST_CASE("state machine: a bug that needs five commands and no fault is shrunk to at most eight") {
+  for (std::uint64_t seed = 1; seed <= 801; seed += 100) {
+    check_shrinks_to_few_requests<stack>(seed);
+    check_shrinks_to_few_requests<walk>(seed);
+  }
+}
+
+TEST_CASE("state machine: a sequence is replayed in its own order") {
+  auto options = lease_chaos<defect::throws>();
+  options.make_command = [](random_source&) { return command{"ACQUIRE", "a"}; };
+  options.keep = "sequence:r9,r2-3";
+  const auto failure = testkit::run_chaos(options).value();
+  CHECK(failure.keep == options.keep);
+  CHECK(failure.report.find("  r9 at") < failure.report.find("  r2 at"));
+  options.keep = "sequence:r9999";
+  CHECK_THROWS_AS(testkit::run_chaos(options), testkit::usage_error);
 }
 
 TEST_CASE("state machine: chaos rejects incomplete options and empty commands") {

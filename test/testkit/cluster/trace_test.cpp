@@ -133,6 +133,37 @@ TEST_CASE("trace: records message delivery status and process events") {
     CHECK_MESSAGE(events.contains(event), event);
 }
 
+TEST_CASE("trace: what verify finds is an effect of its request's reply, or else of its sending") {
+  for (const bool is_answered : {true, false})
+    for (const bool throws : {true, false}) {
+      const auto invariant = [throws](state_machine& state) -> std::optional<std::string> {
+        if (state.read({"GET", "k"}, {}) != "bad")
+          return std::nullopt;
+        return throws ? throw std::runtime_error("bad") : "bad";
+      };
+      memory_sink sink;
+      trace::recorder recorder(sink);
+      testkit::networked_cluster cluster({{.invariant = invariant}, &recorder});
+      const auto leader = cluster.elect();
+      cluster.put("k", "good");
+      if (!is_answered)
+        cluster.network().cut_one_way(leader, testkit::first_client);
+      cluster.submit({"SET", "k", "bad"}, testkit::first_client, leader, {.retry_after = 0s});
+      cluster.run_for(1s);
+      cluster.heal();
+      cluster.put("k", "good");
+      cluster.run_for(20s);
+      CHECK(cluster.verify().size() == 1);
+      recorder.end(cluster.now());
+      const auto merged = load_trace(sink);
+      check_causality(merged);
+      const auto* cause = merged.cause_of(*trace::find_violation(merged).value().events.back());
+      REQUIRE(cause != nullptr);
+      CHECK(cause->mid == "M1");
+      CHECK((is_answered ? cause->to : cause->from) == "C000");
+    }
+}
+
 TEST_CASE("trace: a timer message is caused by the handler that armed the timer") {
   memory_sink sink;
   trace::recorder recorder(sink);

@@ -1,4 +1,5 @@
 #include "test/testkit/cluster/virtual_fixture.hpp"
+#include "testkit/cluster/networked_cluster.hpp"
 
 #include <doctest/doctest.h>
 
@@ -274,6 +275,49 @@ TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
     CHECK(fixture.cluster.violations().empty());
   }
   CHECK(detected > 20);
+}
+
+TEST_CASE("virtual cluster: the leader warns once of each follower that has lost its log, by name") {
+  testkit::networked_cluster cluster({{.replicas = 5}});
+  std::vector<std::string> warnings;
+  cluster.on_log([&](replica_id, actors::log_level level, const std::string& text) {
+    if (level == actors::log_level::warning && text.find("leave it stopped") != std::string::npos)
+      warnings.push_back(text.substr(0, text.find(" has lost")));
+  });
+  const auto leader = cluster.elect();
+  cluster.put("k", "v");
+  std::vector<std::string> expected;
+  for (const auto id : cluster.ids()) {
+    if (id == leader || expected.size() == 2)
+      continue;
+    cluster.run_for(std::chrono::seconds(5));
+    cluster.crash(id);
+    cluster.start(id);
+    cluster.run_for(std::chrono::seconds(5));
+    CHECK(warnings == expected); // a restart with the log is no loss
+    cluster.crash(id);
+    cluster.wipe(id);
+    cluster.start(id);
+    cluster.run_for(std::chrono::seconds(10));
+    expected.push_back("follower " + to_string(id));
+    CHECK(warnings == expected);
+    cluster.crash(id); // as the warning advises
+    CHECK(cluster.get("k") == "v");
+  }
+}
+
+TEST_CASE("virtual cluster: zero_log_tail advises the one call that makes it possible") {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    CAPTURE(seed);
+    testkit::networked_cluster cluster({{.seed = seed, .durable = true}});
+    const auto leader = cluster.elect();
+    cluster.put("k", "v");
+    CHECK_THROWS_WITH(cluster.zero_log_tail(leader), doctest::Contains("is running; call shut_down first"));
+    cluster.shut_down(leader);
+    CHECK_NOTHROW(cluster.zero_log_tail(leader));
+    cluster.start(leader);
+    CHECK(cluster.verify().empty());
+  }
 }
 
 } // namespace troupe::test::virtual_cluster_test

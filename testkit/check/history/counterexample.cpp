@@ -232,7 +232,14 @@ bool writes_value(const operation& op, const std::string& value) {
     return value.empty();
   const bool sets =
       op.kind == operation_kind::put || (op.kind == operation_kind::cas && op.expected != op.value);
-  return sets && op.applied && op.value == value;
+  return sets && op.value == value;
+}
+
+/// Whether the operation would have produced the value, or a part of it, but has failed.
+bool fails_to_write(const operation& op, const std::string& value) {
+  const bool appends_part =
+      op.kind == operation_kind::append && !op.value.empty() && value.find(op.value) != value.npos;
+  return has_failed(op) && (appends_part || writes_value(op, value));
 }
 
 std::vector<std::string> find_legal_values(history_prefix& prefix) {
@@ -258,16 +265,31 @@ std::vector<std::string> find_legal_values(history_prefix& prefix) {
   return legal;
 }
 
-operations find_matching_writes(const history_prefix& prefix, const std::optional<std::string>& value,
+/// Returns the latest writes of the value that the offender observed, and those that failed after them: the
+/// system may have applied one all the same.
+operations find_matching_writes(const history_prefix& prefix, std::span<const search_operation> ops,
                                 const operations& conflict) {
+  const auto& offender = prefix.at(prefix.offender());
+  const auto value = value_observed_by(offender);
   operations found;
   if (!value)
     return found;
+  const auto is_shown = [&](const operation& op) { return std::ranges::count(conflict, op) > 0; };
   for (const auto* op : prefix.called())
-    if (writes_value(*op, *value) && std::find(conflict.begin(), conflict.end(), *op) == conflict.end())
+    if (found.size() < max_matching_writes && writes_value(*op, *value) && !has_failed(*op) && !is_shown(*op))
       found.push_back(*op);
-  found.resize(std::min(found.size(), max_matching_writes));
-  std::reverse(found.begin(), found.end());
+  const bool is_written = !found.empty() && found.front().completion == completion::ok;
+  const auto since = is_written ? found.front().call_time : INT64_MIN;
+  operations failed;
+  for (const auto& entry : ops)
+    if (const auto& op = *entry.operation; op.call_time <= offender.return_time && op.return_time >= since &&
+                                           fails_to_write(op, *value) && !is_shown(op))
+      failed.push_back(op);
+  std::ranges::stable_sort(failed, std::greater{}, &operation::call_time);
+  failed.resize(std::min(failed.size(), max_matching_writes));
+  found.insert(found.end(), failed.begin(), failed.end());
+  std::ranges::reverse(found);
+  std::ranges::stable_sort(found, {}, &operation::call_time);
   return found;
 }
 
@@ -318,7 +340,7 @@ counterexample find_counterexample(std::span<const search_operation> ops, const 
   const auto at = std::find(result.conflict.begin(), result.conflict.end(), offender);
   result.offending_index = static_cast<std::size_t>(at - result.conflict.begin());
   result.limit_reached = prefix.limit_reached();
-  result.matching_writes = find_matching_writes(prefix, value_observed_by(offender), result.conflict);
+  result.matching_writes = find_matching_writes(prefix, ops, result.conflict);
   result.legal_values = find_legal_values(prefix);
   result.message = fmt::format("{}: {}", describe_offender(offender), describe_conflict(result));
   return result;

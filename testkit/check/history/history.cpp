@@ -1,5 +1,8 @@
 #include "testkit/check/history/history.hpp"
 
+#include <algorithm>
+#include <set>
+
 #include <limits>
 
 namespace troupe::history {
@@ -30,6 +33,31 @@ std::string_view to_string(completion completion_type) {
     return "unknown";
   }
   return "";
+}
+
+void add_initial_puts(operations& history, const std::string& client,
+                      const std::function<std::string(const std::string& key)>& initial_value) {
+  auto first_call = INT64_MAX;
+  std::set<std::string> keys;
+  for (const auto& op : history) {
+    first_call = std::min(first_call, op.call_time);
+    keys.insert(op.key);
+  }
+  for (const auto& key : keys) {
+    operation put;
+    put.client = client;
+    put.kind = operation_kind::put;
+    put.key = key;
+    put.value = initial_value(key);
+    put.call_time = put.return_time = std::max(first_call, INT64_MIN + 1) - 1;
+    put.completion = completion::ok;
+    if (!put.value.empty())
+      history.push_back(std::move(put));
+  }
+}
+
+bool has_failed(const operation& op) {
+  return op.completion == completion::refused || (op.completion == completion::ok && !op.applied);
 }
 
 std::int64_t latest_effect_time(const operation& op) {

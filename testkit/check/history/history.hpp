@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -45,6 +46,14 @@ struct operation {
 
 /// May be in any order. If one operation returns at the exact time another is called, they are concurrent.
 using operations = std::vector<operation>;
+
+/// Appends a put that precedes all operations, for each of their keys whose initial value is not empty.
+/// @param client  where the values come from, for messages
+void add_initial_puts(operations& history, const std::string& client,
+                      const std::function<std::string(const std::string& key)>& initial_value);
+
+/// Whether the operation is known to have had no effect: it was refused, or not applied.
+bool has_failed(const operation& op);
 
 /// The return time, or INT64_MAX if the completion is unknown.
 std::int64_t latest_effect_time(const operation& op);

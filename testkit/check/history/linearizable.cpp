@@ -64,10 +64,11 @@ check_result check(const operations& history, const check_limits& limits) {
     if (status == search_result::linearizable)
       continue;
     result.verdict = verdict::unknown;
-    if (result.unknown_reason.empty())
-      result.unknown_reason =
-          fmt::format("key {}: {}", quote(key),
-                      status == search_result::out_of_time ? "time limit exceeded" : "memory limit exceeded");
+    if (!result.unknown_reason.empty())
+      continue;
+    result.is_out_of_memory = status == search_result::out_of_memory;
+    result.unknown_reason =
+        fmt::format("key {}: {} limit exceeded", quote(key), result.is_out_of_memory ? "memory" : "time");
   }
   result.configurations = search_budget.configurations();
   return result;

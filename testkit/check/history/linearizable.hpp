@@ -35,7 +35,8 @@ struct counterexample {
   /// Index in `conflict` of the operation with the illegal result. The history before its return is
   /// linearizable.
   std::size_t offending_index = 0;
-  /// Other writes of the value that the offending operation observed, sorted by call time.
+  /// Other writes of the value that the offending operation observed, including failed ones. Sorted by call
+  /// time.
   operations matching_writes;
   /// Results that would have been legal instead. Not exhaustive.
   std::vector<std::string> legal_values;
@@ -50,6 +51,7 @@ struct check_result {
   std::optional<history::counterexample> counterexample;
   /// If the verdict is unknown: names the key and the limit that was reached.
   std::string unknown_reason;
+  bool is_out_of_memory = false;    ///< that limit is the one on memory
   std::size_t keys = 0;             ///< number of distinct keys
   std::uint64_t configurations = 0; ///< number explored; a measure of cost
 };

@@ -157,15 +157,16 @@ class compared_machines final : public state_machine {
 
 } // namespace
 
-std::optional<std::string> check_machine(const std::vector<observation>& observations,
-                                         std::span<const raft::entry_ptr> log,
-                                         const std::function<std::unique_ptr<state_machine>()>& make_state) {
+std::optional<violation> check_machine(const std::vector<observation>& observations,
+                                       std::span<const raft::entry_ptr> log,
+                                       const std::function<std::unique_ptr<state_machine>()>& make_state) {
   compared_machines machines(make_state);
+  request_id current;
   try {
-    check(observations, log, machines); // wrong replies are the business of the caller's own replay
+    check(observations, log, machines, &current); // wrong replies are the business of the caller's own replay
     machines.finish();
-  } catch (const contract_violation& violation) {
-    return violation.what();
+  } catch (const contract_violation& error) {
+    return violation{error.what(), current};
   }
   return std::nullopt;
 }

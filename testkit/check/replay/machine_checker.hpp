@@ -14,11 +14,11 @@
 namespace troupe::replay {
 
 /// Replays the log and the reads, as `check` does, on three instances. The second must behave like the first,
-/// and so must the third, which is repeatedly restored from its own snapshot. Returns the first violation,
-/// starting with the name of the invariant. Exceptions from `make_state`, or from saving the initial state,
+/// and so must the third, which is repeatedly restored from its own snapshot. Returns the first violation.
+/// Exceptions from `make_state`, or from saving the initial state,
 /// propagate.
-std::optional<std::string> check_machine(const std::vector<observation>& observations,
-                                         std::span<const raft::entry_ptr> log,
-                                         const std::function<std::unique_ptr<state_machine>()>& make_state);
+std::optional<violation> check_machine(const std::vector<observation>& observations,
+                                       std::span<const raft::entry_ptr> log,
+                                       const std::function<std::unique_ptr<state_machine>()>& make_state);
 
 } // namespace troupe::replay

@@ -42,12 +42,17 @@ std::map<std::size_t, std::size_t> find_predecessors(const std::vector<observati
 
 /// A course replica's state.
 struct replica_model final : model {
-  explicit replica_model(state_machine& machine) : state(machine) {}
+  replica_model(state_machine& machine, request_id& running) : state(machine), current(running) {}
   state_machine& state;
+  request_id& current;
   wall_time time; ///< of the last write
 
-  bool is_read(const observation& op) const override { return state.is_read(op.command); }
+  bool is_read(const observation& op) const override {
+    current = op.id;
+    return state.is_read(op.command);
+  }
   bool matches(const observation& op) override {
+    current = op.id;
     const actors::running_command running(op.command);
     return state.read(op.command, time) == op.reply;
   }
@@ -60,6 +65,7 @@ struct replica_model final : model {
     if (!request || is_retry)
       return std::nullopt;
     time = entry.time;
+    current = request->id;
     const actors::running_command running(request->command);
     return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});
   }
@@ -86,7 +92,7 @@ class log_replayer {
     linearized_.resize(observations.size());
   }
 
-  std::vector<std::string> run(std::span<const raft::entry_ptr> log) {
+  std::vector<violation> run(std::span<const raft::entry_ptr> log) {
     linearize_reads();
     for (const auto& entry : log) {
       const auto ids = state_.begin_entry(*entry);
@@ -116,18 +122,20 @@ class log_replayer {
       return;
     const auto& op = observations_[found->second];
     if (op.has_no_effect)
-      violations_.push_back(fmt::format("rejected requests have no effect: {} of {} is entry {}", op.id.mid,
-                                        op.id.client, entry.index.value));
+      report(op, fmt::format("rejected requests have no effect: {} of {} is entry {}", op.id.mid,
+                             op.id.client, entry.index.value));
     if (!is_ready(op.call_time))
       report_real_time_violation(op, entry.index);
     else if (!follows_predecessor(found->second))
       report_stale_read(predecessors_.at(found->second));
     linearize(found->second);
     if (op.return_time != observation::never_returned && op.reply.has_value() && op.reply != reply)
-      violations_.push_back(fmt::format(
-          "replies match the log: {} of {} ({}) returned {}, but entry {} produces {}", op.id.mid,
-          op.id.client, summary(op), quote(op.reply.value_or("")), entry.index.value, quote(*reply)));
+      report(op, fmt::format("replies match the log: {} of {} ({}) returned {}, but entry {} produces {}",
+                             op.id.mid, op.id.client, summary(op), quote(op.reply.value_or("")),
+                             entry.index.value, quote(*reply)));
   }
+
+  void report(const observation& op, std::string text) { violations_.push_back({std::move(text), op.id}); }
 
   /// Whether all operations that returned before this time are linearized.
   bool is_ready(std::int64_t call_time) const {
@@ -166,29 +174,28 @@ class log_replayer {
 
   void report_real_time_violation(const observation& op, log_index index) {
     const auto& before = observations_[by_return_[first_unlinearized_]];
-    violations_.push_back(fmt::format(
-        "log order respects real time: {} of {} is entry {}, but was called after {} of {} ({}) returned {}",
-        op.id.mid, op.id.client, index.value, before.id.mid, before.id.client, summary(before),
-        quote(before.reply.value_or(""))));
+    report(op, fmt::format("log order respects real time: {} of {} is entry {}, but was called after {} of "
+                           "{} ({}) returned {}",
+                           op.id.mid, op.id.client, index.value, before.id.mid, before.id.client,
+                           summary(before), quote(before.reply.value_or(""))));
   }
 
   void report_stale_read(std::size_t op_index) {
     const auto& op = observations_[op_index];
-    violations_.push_back(
-        fmt::format("stale reads are recent and in order: {} of {} ({}) returned {}, which matches no "
-                    "recent state between its client's other requests",
-                    op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
+    report(op, fmt::format("stale reads are recent and in order: {} of {} ({}) returned {}, which matches no "
+                           "recent state between its client's other requests",
+                           op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
   }
 
   void report_unlinearized(std::size_t op_index) {
     const auto& op = observations_[op_index];
     if (state_.is_read(op))
-      violations_.push_back(
-          fmt::format("linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
-                      op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
+      report(op, fmt::format(
+                     "linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
+                     op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
     else
-      violations_.push_back(fmt::format("acknowledged writes are committed: {} of {} is not in the log",
-                                        op.id.mid, op.id.client));
+      report(op, fmt::format("acknowledged writes are committed: {} of {} is not in the log", op.id.mid,
+                             op.id.client));
   }
 
   const std::vector<observation>& observations_;
@@ -201,20 +208,30 @@ class log_replayer {
   std::size_t next_read_ = 0;
   std::vector<std::size_t> waiting_; ///< ready reads that no state has matched yet
   std::vector<bool> linearized_;
-  std::vector<std::string> violations_;
+  std::vector<violation> violations_;
 };
 
 } // namespace
 
-std::vector<std::string> check(const std::vector<observation>& observations,
-                               std::span<const raft::entry_ptr> log, state_machine& state) {
-  replica_model replica(state);
-  return check(observations, log, replica);
+std::vector<std::string> texts_of(std::vector<violation> violations) {
+  std::vector<std::string> texts;
+  texts.reserve(violations.size());
+  for (auto& found : violations)
+    texts.push_back(std::move(found.text));
+  return texts;
+}
+
+std::vector<violation> check(const std::vector<observation>& observations,
+                             std::span<const raft::entry_ptr> log, state_machine& state,
+                             request_id* current) {
+  request_id unused;
+  replica_model replica(state, current ? *current : unused);
+  return log_replayer(observations, replica).run(log);
 }
 
 std::vector<std::string> check(const std::vector<observation>& observations,
                                std::span<const raft::entry_ptr> log, model& state) {
-  return log_replayer(observations, state).run(log);
+  return texts_of(log_replayer(observations, state).run(log));
 }
 
 } // namespace troupe::replay

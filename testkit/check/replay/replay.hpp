@@ -30,15 +30,24 @@ struct observation {
   std::optional<std::int64_t> stale_call_time{};
 };
 
-/// Returns one message per violation, each starting with the name of the invariant.
+/// A request whose reply or effect is wrong.
+struct violation {
+  std::string text; ///< starts with the name of the invariant
+  request_id request;
+};
+std::vector<std::string> texts_of(std::vector<violation> violations);
+
+/// Replays the log, and returns the violations.
 ///
 /// Every acknowledged write must be in the log and produce the same reply on replay. Every read must match
 /// the state at some log position. The resulting order must respect real time.
 /// @param log  starts at index 1, and holds the output of `encode_request`; only the first entry of a
 ///             retried request is applied
 /// @param state  the state machine in its initial state; modified by the replay
-std::vector<std::string> check(const std::vector<observation>& observations,
-                               std::span<const raft::entry_ptr> log, state_machine& state);
+/// @param current  if not null, it is set to each request that `state` gets, and so names the one that throws
+std::vector<violation> check(const std::vector<observation>& observations,
+                             std::span<const raft::entry_ptr> log, state_machine& state,
+                             request_id* current = nullptr);
 
 /// The state on which a log is replayed, for callers that need their own rules.
 class model {
@@ -59,6 +68,7 @@ class model {
   virtual std::optional<std::string> apply(const raft::entry& entry, std::size_t offset, bool is_retry) = 0;
 };
 
+/// Like the above, but returns only the texts.
 std::vector<std::string> check(const std::vector<observation>& observations,
                                std::span<const raft::entry_ptr> log, model& state);
 

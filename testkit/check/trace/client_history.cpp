@@ -176,11 +176,12 @@ replay_result replay_log(const timeline& timeline, const client_history& observe
       return {.unknown_reason = "replaying a server's log needs troupe-server-tools"};
     return {.mismatches = server_replay(timeline, observed)};
   }
-  if (observed.has_custom_state ||
-      std::ranges::any_of(observed.observations, is_custom, &replay::observation::command))
+  if (observed.has_custom_state)
+    return {.unknown_reason = "the replicas ran a custom state machine, or began with keys"};
+  if (std::ranges::any_of(observed.observations, is_custom, &replay::observation::command))
     return {.unknown_reason = "the commands are those of a custom state machine"};
   actors::key_value_store replica;
-  return {.mismatches = replay::check(observed.observations, observed.log, replica)};
+  return {.mismatches = replay::texts_of(replay::check(observed.observations, observed.log, replica))};
 }
 
 client_history history_of(const timeline& timeline) {

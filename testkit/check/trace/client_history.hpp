@@ -28,7 +28,8 @@ struct client_history {
   bool has_log_gaps = false;
   /// Some commands are not in `operations`, so replies can only be checked by replaying the log.
   bool has_other_commands = false;
-  /// The run has recorded that its state machine is not the key-value store. Implies `has_other_commands`.
+  /// The run has recorded that its state machine is not an empty key-value store. Implies
+  /// `has_other_commands`.
   bool has_custom_state = false;
   std::vector<replay::observation> observations; ///< all commands
   std::vector<raft::entry_ptr> log;              ///< committed entries

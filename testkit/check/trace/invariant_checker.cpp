@@ -40,7 +40,10 @@ class invariant_checker {
  public:
   std::optional<violation> run(const timeline& timeline) {
     for (const auto& record : timeline.records()) {
-      on_record(record);
+      if (record.event == "violation")
+        on_violation(record, timeline.cause_of(record));
+      else
+        on_record(record);
       if (violation_)
         return std::move(violation_);
     }
@@ -48,9 +51,15 @@ class invariant_checker {
   }
 
  private:
+  /// If the run has named a client's message as the cause, that comes first in the evidence.
+  void on_violation(const trace_record& record, const trace_record* cause) {
+    std::vector events{&record};
+    if (cause && cause->kind == event_kind::network && !cause->mid.empty() && cause->content.empty())
+      events.insert(events.begin(), cause);
+    report(fmt::format("violation recorded by the run: {}", record.text), std::move(events));
+  }
+
   void on_record(const trace_record& record) {
-    if (record.event == "violation")
-      return report(fmt::format("violation recorded by the run: {}", record.text), {&record});
     if (record.event == "start")
       return on_start(record.replica);
     if (record.ends_role())

@@ -1,9 +1,11 @@
 // Chaos runs of the course replica, with its own state machine or a custom one.
 
+#include "protocol/request_entry.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
 
 #include <algorithm>
+#include <map>
 
 namespace troupe::testkit::chaos {
 
@@ -25,7 +27,8 @@ class replica_driver final : public cluster_driver, private node_driver {
   }
 
   void submit(const planned_request& request) override {
-    cluster_.submit(request.command, request.client, request.to, request.retry);
+    planned_.emplace(cluster_.submit(request.command, request.client, request.to, request.retry),
+                     request.number);
   }
   void inject(const fault& spec, const std::vector<replica_id>& targets) override {
     if (spec.kind == fault_kind::log_clock_step)
@@ -83,6 +86,8 @@ class replica_driver final : public cluster_driver, private node_driver {
     result.history = cluster_.history();
     for (const auto& request : cluster_.requests())
       ++(request.replied_at ? result.completed : result.abandoned);
+    if (is_custom() && !result.passed())
+      result.execution_order = execution_order();
   }
 
  private:
@@ -115,6 +120,32 @@ class replica_driver final : public cluster_driver, private node_driver {
     return reads;
   }
 
+  /// A write counts as executed at the first reply to it or to a later write. A read is listed at both ends
+  /// of its interval, because `verify` tries it from its call on. Without a reply, that interval never ends.
+  std::vector<std::size_t> execution_order() const {
+    std::map<std::string, std::size_t> unplaced; // by MID
+    for (const auto& [submitted, number] : planned_)
+      unplaced.emplace(networked_cluster::mid_of(submitted), number);
+    std::vector<std::pair<instant, std::size_t>> executed;
+    for (const auto& entry : cluster_.committed())
+      if (const auto request = entry ? decode_request(*entry) : std::nullopt)
+        if (const auto found = unplaced.extract(request->id.mid))
+          executed.emplace_back(cluster_.find_request(found.key())->replied_at.value_or(never),
+                                found.mapped());
+    for (auto i = executed.size(); i > 1; --i)
+      executed[i - 2].first = std::min(executed[i - 2].first, executed[i - 1].first);
+    for (const auto& [mid, number] : unplaced)
+      if (const auto& request = *cluster_.find_request(mid); cluster_.is_read(request.command))
+        for (const auto time : {request.sent_at, request.replied_at.value_or(never)})
+          executed.emplace_back(time, number);
+    std::ranges::stable_sort(executed, {}, [](const auto& item) { return item.first; });
+    std::vector<std::size_t> numbers;
+    numbers.reserve(executed.size());
+    for (const auto& [time, number] : executed)
+      numbers.push_back(number);
+    return numbers;
+  }
+
   /// Frequent compaction forces snapshot transfers to lagging followers, so steady-state bounds do not hold.
   bool compacts_often() const {
     constexpr std::size_t threshold_bytes = 10'000;
@@ -126,6 +157,7 @@ class replica_driver final : public cluster_driver, private node_driver {
   networked_cluster cluster_;
   steady_state_checker steady_state_;
   std::size_t first_pending_ = 0;
+  std::map<request_number, std::size_t> planned_; ///< the numbers in the schedule
 };
 
 } // namespace

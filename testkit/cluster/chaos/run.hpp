@@ -19,6 +19,9 @@ struct run_result {
   /// The first invariant violations; empty if the run passed.
   std::vector<std::string> violations;
   history::operations history;
+  /// Only for a failed run of a custom state machine: the numbers of the committed writes in log order, with
+  /// each read among them twice: at its call, and at its reply.
+  std::vector<std::size_t> execution_order;
   std::uint64_t hash = 0; ///< of all messages and their delivery status
   std::uint64_t steps = 0;
   std::uint64_t messages = 0;

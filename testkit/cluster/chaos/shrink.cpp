@@ -11,12 +11,13 @@ class shrinker {
   shrinker(schedule plan, const std::string& invariant, const rerun_fn& rerun, std::size_t max_reruns)
       : best_(std::move(plan)), invariant_(invariant), rerun_(rerun), max_reruns_(max_reruns) {}
 
-  shrink_result run() {
+  shrink_result run(bool removes_groups) {
     // Iterate to a fixed point: removing a fault can make requests unnecessary, and vice versa.
     bool smaller = true;
     while (smaller && !exhausted()) {
       smaller = reduce(best_.faults);
       smaller = reduce(best_.requests) || smaller;
+      smaller = smaller || (removes_groups && remove_groups());
     }
     return {std::move(best_), reruns_, !exhausted()};
   }
@@ -35,13 +36,38 @@ class shrinker {
         auto rest = items;
         rest.erase(rest.begin() + static_cast<std::ptrdiff_t>(begin),
                    rest.begin() + static_cast<std::ptrdiff_t>(end));
-        std::swap(items, rest);
-        if (!fails())
-          std::swap(items, rest);
+        try_instead(items, rest);
         end = begin;
       }
     }
     return items.size() < before;
+  }
+
+  /// Tries to remove each range of requests, and else its two ends.
+  bool remove_groups() {
+    auto& items = best_.requests;
+    const auto before = items.size();
+    for (std::ptrdiff_t distance = 1; distance < std::ssize(items); ++distance)
+      for (std::ptrdiff_t first = 0; first + distance < std::ssize(items) && !exhausted();) {
+        auto without_range = items;
+        without_range.erase(without_range.begin() + first, without_range.begin() + first + distance + 1);
+        auto without_ends = items;
+        without_ends.erase(without_ends.begin() + first + distance);
+        without_ends.erase(without_ends.begin() + first);
+        if (!try_instead(items, without_range) && (distance == 1 || !try_instead(items, without_ends)))
+          ++first;
+      }
+    return items.size() < before;
+  }
+
+  /// Replaces `items` with `fewer`, if the run then still fails.
+  template <class Item>
+  bool try_instead(std::vector<Item>& items, std::vector<Item>& fewer) {
+    std::swap(items, fewer);
+    if (!exhausted() && fails())
+      return true;
+    std::swap(items, fewer);
+    return false;
   }
 
   bool fails() {
@@ -60,7 +86,12 @@ class shrinker {
 
 shrink_result shrink(schedule plan, const std::string& invariant, const rerun_fn& rerun,
                      std::size_t max_reruns) {
-  return shrinker(std::move(plan), invariant, rerun, max_reruns).run();
+  return shrinker(std::move(plan), invariant, rerun, max_reruns).run(false);
+}
+
+shrink_result shrink_sequence(schedule plan, const std::string& invariant, const rerun_fn& rerun,
+                              std::size_t max_reruns) {
+  return shrinker(std::move(plan), invariant, rerun, max_reruns).run(true);
 }
 
 } // namespace troupe::testkit::chaos

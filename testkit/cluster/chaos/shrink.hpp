@@ -20,4 +20,9 @@ struct shrink_result {
 shrink_result shrink(schedule plan, const std::string& invariant, const rerun_fn& rerun,
                      std::size_t max_reruns);
 
+/// Like `shrink`, but also removes any two requests, and any consecutive ones, once few are left. Commands
+/// that undo each other, such as a push and a pop, can only be removed together.
+shrink_result shrink_sequence(schedule plan, const std::string& invariant, const rerun_fn& rerun,
+                              std::size_t max_reruns);
+
 } // namespace troupe::testkit::chaos
