@@ -185,7 +185,10 @@ failed_trial shrink_trial(failed_trial failed) {
 std::optional<failed_trial> shrink_as_sequence(const failed_trial& failed) {
   auto sequence = select_sequence(failed.run.plan, failed.result.execution_order);
   auto result = run_trial(sequence);
-  if (result.violated_invariant() != failed.result.violated_invariant())
+  // A read that had thrown only in the replay of `verify` now throws in the replica, and stops it.
+  const bool throws_in_replica = failed.result.violated_invariant() == "state machine does not throw" &&
+                                 result.violated_invariant() == "no unexpected shutdown";
+  if (result.violated_invariant() != failed.result.violated_invariant() && !throws_in_replica)
     return std::nullopt;
   return shrink_trial({std::move(sequence), std::move(result)});
 }
