@@ -573,6 +573,52 @@ TEST_CASE("a relayed request is no reply to an append, and a relayed answer is n
   CHECK_FALSE(contains(protocol, "result"));
 }
 
+TEST_CASE("a reply that takes puts along is still an acknowledgement") {
+  const auto result = check_innocent("piggybacks");
+  CHECK_MESSAGE(!contains(words_of(result), "--protocol)"), result.out);
+  CHECK_FALSE(result.report["not_checked"].HasMember("ack-beyond-append"));
+  check_planted("ignores-prev-term+piggybacks", "mismatched-append,mismatched-append-2", "accepted-mismatch");
+}
+
+TEST_CASE("if requests and replies share a type, the report asks for a protocol file, and that helps") {
+  const std::string appends = R"json(
+    "append": [{"type": "append", "where": {"entries": "(present)"}, "term": "term", "entries": "entries"}],
+    "append_ack": [{"type": "append", "where": {"success": true}, "term": "term"}],
+    "append_refusal": [{"type": "append", "where": {"success": false}, "term": "term"}])json";
+  const std::string votes = R"json(
+    "vote_request": [{"type": "vote", "where": {"last_entry.0": "(present)"}, "term": "term"}],
+    "vote": [{"type": "vote", "term": "term"}])json";
+  for (const auto& [variant, roles, unknown] :
+       {std::tuple{"one-append-type", appends, "appends"}, {"one-vote-type", votes, "requests for votes"}}) {
+    const temp_directory dir;
+    const auto replica = link_replica(dir, "variant.py", variant);
+    const auto alone = diagnose(dir, replica, {"--only", "survey"});
+    CAPTURE(alone.out);
+    CHECK(alone.status == 2);
+    CHECK(alone.report["findings"].Empty());
+    CHECK(alone.report["not_checked"].HasMember("double-vote") == (roles == votes));
+    CHECK(contains(words_of(alone), std::string("the ") + unknown + " could not be told from their replies"));
+    CHECK(
+        contains(words_of(alone), "a copy of troupe-failures/protocol.json, and pass that with --protocol"));
+    const auto helped =
+        diagnose(dir, replica, {"--only", "survey", "--protocol", dir.write("p.json", '{' + roles + '}')});
+    CHECK_MESSAGE(helped.status == 0, helped.out);
+    CHECK_FALSE(helped.report["not_checked"].HasMember("ack-beyond-append")); // it needs every role
+  }
+}
+
+TEST_CASE("a replica is not told to build what was only not recognized") {
+  for (const std::string design : {"one-append-type", "one-vote-type"}) {
+    const temp_directory dir;
+    const auto words =
+        words_of(diagnose(dir, link_replica(dir, "variant.py", "never-commits+" + design), {}));
+    CAPTURE(words);
+    CHECK(contains(words, "Next: Let followers acknowledge appends."));
+    CHECK(contains(words, "could not be told from their replies"));
+    CHECK_FALSE(contains(words, "no-leader"));
+  }
+}
+
 TEST_CASE("a wrong answer that a follower has relayed is the leader's fault") {
   CHECK(causes_of("node+relays+keeps-first-value", "crash-4", "maelstrom_node.py") == names{"skipped-entry"});
 }

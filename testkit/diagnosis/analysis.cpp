@@ -25,12 +25,12 @@ std::string_view why_unknown(const checked_run& run, input needed) {
   case input::appends:
     return known.has_term(role::append) ? "" : "the appends or their terms were not recognized";
   case input::acks:
-    return run.acks_show_consent() ? "" : "no reply tells an accepted append from a refused one";
+    return run.acks_show_consent() ? ""
+                                   : "accepted appends could not be told from refused ones (see --protocol)";
   case input::values:
-    return run.shows_values ? "" : "the values of puts are missing from the appends, or encoded";
+    return run.shows_values ? "" : "the values of puts were not found in the recognized appends";
   case input::positions:
-    return known.has(position::prev_index) ? ""
-                                           : "no field of the appends behaves like an index (see --protocol)";
+    return known.has(position::prev_index) ? "" : "no index was recognized in the appends (see --protocol)";
   case input::last_entries:
     return known.has(position::last_index) && known.has(position::last_term)
                ? ""

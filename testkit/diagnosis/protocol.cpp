@@ -163,14 +163,15 @@ bool protocol::has_term(role part) const {
 }
 
 std::string_view protocol::why_unrecognized() const {
+  const auto doubt_or = [&](role part, std::string_view reason) {
+    return doubts.contains(part) ? doubts.at(part) : reason;
+  };
   if (!has_term(role::vote_request))
-    return has(role::append) ? "no leader has first sent its peers a request with the term of its appends"
-                             : "no replica asks its peers for votes, with a term that rises";
+    return doubt_or(role::vote_request, "no message could be identified as a request for votes with a term");
   if (!has(role::vote))
-    return doubt_about_votes.empty() ? "no reply grants a candidate a vote" : doubt_about_votes;
+    return doubt_or(role::vote, "no reply could be identified as a vote");
   if (!has_term(role::append))
-    return has(role::append) ? "the appends do not have the term in which their sender was elected"
-                             : "no replica sends its peers heartbeats or entries";
+    return doubt_or(role::append, "no message could be identified as an append with a term");
   return {};
 }
 

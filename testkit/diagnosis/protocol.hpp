@@ -85,7 +85,7 @@ struct protocol {
   bool has_term(role part) const;
   /// Whether requests for votes, votes and appends are known, and the terms of the requests and appends.
   bool is_recognized() const { return why_unrecognized().empty(); }
-  /// Names the first of those that is missing, as a clause.
+  /// Names the first of those that is unknown, as a clause. It does not claim that the replica lacks it.
   std::string_view why_unrecognized() const;
   /// The result refers to this protocol. Precondition: the message has its body.
   raft_message interpret(const message& item) const;
@@ -95,7 +95,9 @@ struct protocol {
   /// The longest time that a replica is known to take for a vote or an acknowledgement.
   duration reply_delay{0};
   diagnosis::timers timers;
-  std::string_view doubt_about_votes; ///< why the replies to candidates were not taken for votes, as a clause
+  /// The roles that the replica seems to have, but whose messages could not be told from others. Each has the
+  /// reason, as a clause.
+  std::map<role, std::string_view> doubts;
 };
 
 /// Completes `given` with the roles that the runs show. Names are only hints: a role is left out unless the

@@ -223,6 +223,11 @@ void raft_run::count_votes() {
   }
 }
 
+bool raft_run::shows_leaders() const {
+  return known.has(role::vote_request) && !known.doubts.contains(role::append) &&
+         (known.has(role::append) || std::ranges::none_of(observed.puts, &operation::ok));
+}
+
 const raft_message* raft_run::last_heard(const raft_message& request) const {
   const auto inputs = arrived_between(request.from, {}, request.sent - 1ms);
   const auto last = std::find_if(inputs.rbegin(), inputs.rend(), [](const auto* item) {
@@ -322,8 +327,8 @@ bool raft_run::proposes(const raft_message& item, put_index put) const {
     return false;
   if (item.part == role::append)
     return !item.entries() || std::ranges::count(*item.entries(), put) > 0;
-  return item.part == role::other && !item.is_relayed_answer && item.body->type != "read_ok" &&
-         std::ranges::none_of(item.body->fields, [&](const field& member) {
+  return (item.part == role::other || passes_on(item, *observed.puts[put])) && !item.is_relayed_answer &&
+         item.body->type != "read_ok" && std::ranges::none_of(item.body->fields, [&](const field& member) {
            return member.text == "read_ok" ||
                   (member.name.ends_with("from") && member.text == observed.puts[put]->value);
          });

@@ -12,6 +12,11 @@ using raft_messages = std::vector<const raft_message*>;
 /// A replica whose replies take longer does not answer in the turn in which it reads the request.
 inline constexpr duration prompt_reply = std::chrono::milliseconds(20);
 
+/// Whether a message that shows the put comes from the replica to which the client has sent it.
+inline bool passes_on(const message& item, const operation& put) {
+  return put.attempts.back().request.to == item.from;
+}
+
 /// A real vote, whose term is that of its request.
 struct vote {
   const raft_message* grant;
@@ -70,6 +75,9 @@ class raft_run {
   /// Whether the protocol's acknowledgement says that entries were accepted, and not only that they arrived.
   bool acks_show_consent() const;
 
+  /// Whether the lack of appends shows that nobody leads. Otherwise they may only not be recognized.
+  bool shows_leaders() const;
+
   /// The last append that had reached a candidate. Null if it has taken part in another election since.
   const raft_message* last_heard(const raft_message& request) const;
   /// The highest term that the replica had shown by then, or null.
@@ -87,8 +95,8 @@ class raft_run {
 
   /// The leader's message that a follower has passed on as this reply to a client, or else the reply itself.
   const message& origin_of(const message& reply) const;
-  /// Whether the message asks its receiver to store the put. A relayed answer only reports a value, and a cas
-  /// also has the one that it expects.
+  /// Whether the message asks its receiver to store the put. A relayed answer only reports a value, a cas
+  /// also has the one that it expects, and a reply may echo the append that it answers.
   bool proposes(const raft_message& item, put_index put) const;
 
   /// Whether the put's entry is of the append's term: its sender was the first to replicate it, and cannot

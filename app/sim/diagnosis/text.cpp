@@ -238,6 +238,19 @@ std::string suggest_waiting(const diagnosis_report& report) {
       turns / seconds);
 }
 
+/// A paragraph that says what was not recognized, and what to do about it.
+std::string describe_unrecognized(const diagnosis_report& report) {
+  const auto& known = report.protocol;
+  return fmt::format(
+      "{}. If your replica has these messages, list them in {}, and pass that with --protocol; see \"The "
+      "protocol\" in docs/reference/rules.md.",
+      known.is_recognized()
+          ? fmt::format("A part of the protocol was not recognized, because {}", known.doubts.begin()->second)
+          : fmt::format("The protocol was not recognized, because {}. So nothing was provoked",
+                        known.why_unrecognized()),
+      report.protocol_file.empty() ? "a file" : "a copy of " + report.protocol_file);
+}
+
 // ---- the evidence
 
 std::string format_evidence(const diagnosis_report& report, bool colour) {
@@ -277,8 +290,7 @@ std::string describe_outcome(const diagnosis_report& report) {
                         : report.end == ending::time_limit ? "The time limit has ended the diagnosis early. "
                                                            : "";
   if (report.runs.empty() && report.end == ending::complete)
-    return fmt::format("The protocol was not recognized, because {}. So nothing was provoked.",
-                       report.protocol.why_unrecognized());
+    return describe_unrecognized(report);
   if (report.runs.empty())
     return fmt::format("{}No run was completed, so no rule was checked.", partial);
   std::array<std::size_t, 2> played{}, failed{}; // the others, and the course's
@@ -300,13 +312,13 @@ std::vector<std::string> describe_milestones(const diagnosis_report& report) {
     return {};
   const bool is_deaf = std::ranges::any_of(
       report.findings, [](const auto& item) { return item.rule().id == diagnosis::rule::answers_nothing; });
-  const bool may_be_done = !report.protocol.is_recognized() && report.milestones.back().is_reached;
+  const auto& next = *std::ranges::find(report.milestones, false, &diagnosis::milestone::is_reached);
   return {fmt::format("What works: {}.", fmt::join(reached, ", ")),
           fmt::format("What is missing, or was not recognized: {}.", fmt::join(missing, ", ")),
-          fmt::format("Next{}: {}{}", may_be_done ? ", unless it was only not recognized" : "",
+          fmt::format("Next{}: {}{}", next.may_be_unrecognized ? ", unless it was only not recognized" : "",
                       is_deaf && reached.size() > 1 ? "Read your messages; see answers-nothing below. Then: "
                                                     : "",
-                      std::ranges::find(report.milestones, false, &diagnosis::milestone::is_reached)->task)};
+                      next.task)};
 }
 
 std::string describe_reach(const diagnosis_report& report, const diagnosis_report::entry& item) {
@@ -372,15 +384,16 @@ std::vector<std::string> describe_coverage(const diagnosis_report& report, bool 
       partial.push_back(plan->name);
   if (!partial.empty())
     texts.push_back(fmt::format("Cut short, so their counts are partial: {}.", fmt::join(partial, ", ")));
-  if (report.end == ending::unfinished_replica && !is_verbose) {
+  const bool is_brief = report.end == ending::unfinished_replica && !is_verbose;
+  const auto is_in_doubt = [](const auto& step) { return !step.is_reached && step.may_be_unrecognized; };
+  if (!report.protocol.doubts.empty() ||
+      (is_brief ? std::ranges::any_of(report.milestones, is_in_doubt) : !report.protocol.is_recognized()))
+    texts.push_back(describe_unrecognized(report));
+  if (is_brief) {
     texts.push_back(fmt::format("Not checked: {} rules. The harder runs are played once a put succeeds.",
                                 rules.not_checked.size() + rules.not_exercised.size()));
     return texts;
   }
-  if (!report.protocol.is_recognized())
-    texts.push_back(
-        fmt::format("The protocol was not recognized, because {}. So nothing was provoked; see --protocol.",
-                    report.protocol.why_unrecognized()));
   std::map<std::string, std::vector<std::string_view>> names; // by what is said of them
   for (const auto& [name, reason] : rules.not_checked)
     names["Not checked, because " + reason].push_back(name);

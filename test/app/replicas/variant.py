@@ -189,6 +189,11 @@ def on_the_wire(encode, decode):
     return [("json.dumps(", f"(lambda m: json.dumps({encode}(m)))("), ("json.loads(", f"(lambda m: {decode}(json.loads(m)))(")]
 
 
+def sharing(name, *kinds):
+    """Gives all these kinds of message one type. Their fields still tell them apart."""
+    return on_the_wire(f"merge_into({name!r}, {kinds})", f"split_from({name!r})")
+
+
 LEGAL = {
     "correct": [],
     "blocking": [("select.select(", "(lambda *_: [True])(")],  # like the course's starter code
@@ -230,6 +235,11 @@ LEGAL = {
         if message["type"] == "result": return self.send(message["client"], **message["reply"])"""), methods("""
     def relay(self, request):
         self.send(self.leader, "relay", term=self.term, request={**request, "src": [self.id, request["src"]]})""")],
+    # Followers pass their queued puts on inside their next reply to an append.
+    "piggybacks": [("while self.queued:\n            self.redirect(self.queued.pop(0))", """for get in [item for item in self.queued if item["type"] == "get"]:
+            self.queued.remove(get)
+            self.redirect(get)"""), before(TRANSMIT, 'if kind == "append_reply": fields["requests"], self.queued = self.queued, []'),
+                   before(READ_REPLY, 'for request in message["requests"]: self.on_request(request)')],
     "whole-log": [("first = self.next_index[peer]", "first = 1"), ("first + MAX_ENTRIES", ""), ("if len(self.log) - index > MAX_ENTRIES:", "if False:")]
                  + on_the_wire("drop_previous", "add_previous"),
     "broadcast-parts": [("        for peer in self.peers:\n            self.send_entries(peer)", """
@@ -257,7 +267,10 @@ LEGAL = {
                               ("first = self.next_index[peer]", "first = self.next_index[peer]; self.next_index[peer] = min(len(self.log), first + MAX_ENTRIES)"),
                               before('self.send(self.leader, "append_reply", term=self.term, success=True', "if (self.term, index) in self.early: return self.on_append(self.early.pop((self.term, index)))")],
     "unused-length": [(ACK, "success=True, index=len(self.log) - 1, echo=hex(index))"), (READ_REPLY, READ_REPLY + '; index = int(message.get("echo", hex(index)), 16)')] + NO_NO_OP,
-    "one-reply-type": [('"vote", term=self.term)', '"vote", term=self.term, success=True)')] + on_the_wire("merge_replies", "split_replies"),
+    "one-reply-type": [('"vote", term=self.term)', '"vote", term=self.term, success=True)')] + sharing("response", "vote", "append_reply"),
+    "one-append-type": sharing("append", "append", "append_reply"),
+    "one-vote-type": sharing("vote", "request_vote", "vote"),
+    "one-type": sharing("raft", "request_vote", "vote", "append", "append_reply"),
     "all-fields": [(TRANSMIT, 'self.transmit({**({} if "MID" in fields else ZEROS), "src"'), ('"vote", term=self.term)', '"vote", term=self.term, granted=True)')],
     "pre-votes": with_pre_votes("request_pre_vote", "pre_vote"),
     "flagged-pre-votes": with_pre_votes("request_vote", "vote"),
@@ -328,12 +341,13 @@ def add_previous(message):
     return {**message, "prev_index": 0, "prev_term": 0, "entries": entries} if "entries" in message else message
 
 
-def merge_replies(message):
-    return {**message, "type": "response"} if message["type"] in ("vote", "append_reply") else message
+def merge_into(name, kinds):
+    return lambda message: {**message, "type": name} if message["type"] in kinds else message
 
 
-def split_replies(message):
-    return {**message, "type": "append_reply" if "index" in message else "vote"} if message["type"] == "response" else message
+def split_from(name):
+    kinds = {"last_entry": "request_vote", "entries": "append", "index": "append_reply"}
+    return lambda message: {**message, "type": next((kinds[field] for field in kinds if field in message), "vote")} if message["type"] == name else message
 
 
 def number_phase(message):

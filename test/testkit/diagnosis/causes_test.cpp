@@ -80,6 +80,10 @@ TEST_CASE_FIXTURE(first_term, "causes: the member `leader` shows an outage witho
   failure = course::failure_kind::no_progress;
   bool leads = false;
   SUBCASE("the leader stays") { leads = true; }
+  SUBCASE("it stays, and only the election is recognized") {
+    leads = is_recognized = true;
+    recognizes_appends = false;
+  }
   SUBCASE("it does not") {}
   for (int round = 0; round < 40; ++round) {
     send(0, 1, "beat", leads || round == 0 ? R"("leader":"0000")" : R"("leader":"FFFF")");

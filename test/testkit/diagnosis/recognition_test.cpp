@@ -11,7 +11,7 @@ using diagnosis::role, diagnosis::position;
 /// Three leaders in turn replicate puts, singly and in batches. Each leaves uncommitted entries behind.
 struct unknown_protocol : written_run {
   /// A type and members. {t} is the term, {p} the length of the log before the message, {n} that after it,
-  /// {l} the term of its last entry, {c} the commit index, and {e} the entries.
+  /// {l} the term of its last entry, {c} the commit index, {e} the entries, and {q} the sender's queued put.
   struct shape {
     std::string type;
     std::string members;
@@ -22,7 +22,7 @@ struct unknown_protocol : written_run {
       send(from, to, kind.type,
            fmt::format(fmt::runtime(kind.members), fmt::arg("t", term), fmt::arg("p", length + base),
                        fmt::arg("n", length + base + std::ssize(entries)), fmt::arg("l", last_term),
-                       fmt::arg("c", committed + base),
+                       fmt::arg("c", committed + base), fmt::arg("q", from == holder ? queued : ""),
                        fmt::arg("e", fmt::format("{}", fmt::join(entries, ",")))));
   }
   void exchange(int from, const shape& question, const shape& reply,
@@ -32,17 +32,30 @@ struct unknown_protocol : written_run {
       say(peer, from, reply, entries);
     }
   }
+  /// A follower gets the put, and passes it on in a message of its own, or in its next reply.
+  void put_through_follower(int leader, const std::string& value) {
+    holder = (leader + 1) % 5;
+    queued = fmt::format(R"("{}")", value);
+    put(holder, value);
+    if (relay.type.empty())
+      exchange(leader, append, ack);
+    say(holder, leader, relay);
+    queued.clear();
+  }
   void replicate_puts(int leader, int count, bool commits) {
     std::vector<std::string> entries;
     wait(400ms);
     for (int i = 1; i <= count; ++i) {
-      put(leader, fmt::format("value{}", length + i));
+      const auto value = fmt::format("value{}", length + i);
+      asks_followers ? put_through_follower(leader, value) : put(leader, value);
+      if (commits && answers_at_once)
+        acknowledge(leader, value);
       entries.push_back(fmt::format(R"(["value{}"])", length + i));
     }
     exchange(leader, append, ack, entries);
     length += count;
     last_term = term;
-    while (commits && committed < length)
+    while (commits && !answers_at_once && committed < length)
       acknowledge(leader, fmt::format("value{}", ++committed));
   }
 
@@ -53,7 +66,13 @@ struct unknown_protocol : written_run {
       if (blocks)
         ask(leader);
       exchange(leader, pre_request, pre_vote);
+      if (asks_voter) {
+        holder = (leader + 1) % 5;
+        queued = fmt::format(R"("queued{}")", term);
+        put(holder, fmt::format("queued{}", term));
+      }
       exchange(leader, request, vote);
+      queued.clear();
       exchange(leader, announcement, {});
       for (const int count : {1, 2, 1, 3, 1}) {
         replicate_puts(leader, count, true);
@@ -67,13 +86,15 @@ struct unknown_protocol : written_run {
     return diagnosis::infer_positions({&run}, diagnosis::recognize({&run}));
   }
 
-  shape pre_request, pre_vote, announcement;
+  shape pre_request, pre_vote, announcement, relay;
   shape request{"q", R"("x":{t},"a":{p},"b":{l})"};
   shape vote{"w", R"("x":{t},"y":true)"};
   shape append{"z", R"("x":{t},"d":{c},"f":{p},"g":{l},"h":[{e}])"};
   shape ack{"j", R"("x":{t},"y":true,"m":{n})"};
   int base = 0;
-  bool blocks = false;
+  bool blocks = false, asks_followers = false, asks_voter = false, answers_at_once = false;
+  int holder = 0;
+  std::string queued;
   int term = 0, last_term = 0, length = 0, committed = 0;
 };
 
@@ -126,6 +147,49 @@ TEST_CASE_FIXTURE(unknown_protocol, "recognition: one type of reply for votes an
     const auto known = recognize();
     CHECK(known.why_unrecognized() == "votes could not be told from acknowledgements");
     CHECK_FALSE(known.has(role::append_ack));
+  }
+}
+
+TEST_CASE_FIXTURE(unknown_protocol,
+                  "recognition: a reply may take puts along, but a mere relay is no reply") {
+  asks_followers = true;
+  SUBCASE("an acknowledgement takes them") { ack.members += R"(,"u":[{q}])"; }
+  SUBCASE("a vote takes them too") {
+    asks_voter = true;
+    ack.members += R"(,"u":[{q}])";
+    vote.members = R"("x":{t},"u":[{q}])";
+  }
+  SUBCASE("an acknowledgement echoes them") { ack.members += R"(,"u":[{e}])"; }
+  SUBCASE("a relay comes just before each answer") {
+    relay = {"r", R"("x":{t},"u":{q})"};
+    answers_at_once = true;
+  }
+  const auto known = recognize();
+  CHECK(type_of(known, role::vote) == "w");
+  CHECK(type_of(known, role::append_ack) == "j");
+}
+
+TEST_CASE_FIXTURE(unknown_protocol, "recognition: a type of both requests and replies gets no role") {
+  SUBCASE("appends") {
+    ack.type = append.type;
+    const auto known = recognize();
+    CHECK(type_of(known, role::vote_request) == "q");
+    CHECK(type_of(known, role::vote) == "w");
+    CHECK_FALSE(known.has(role::append));
+    CHECK(known.why_unrecognized() == "the appends could not be told from their replies");
+  }
+  SUBCASE("requests for votes") {
+    vote.type = request.type;
+    const auto known = recognize();
+    CHECK_FALSE(known.has(role::vote_request));
+    CHECK_FALSE(known.has(role::pre_vote_request));
+    CHECK(known.has_term(role::append));
+    CHECK(type_of(known, role::append_ack) == "j");
+    CHECK(known.why_unrecognized() == "the requests for votes could not be told from their replies");
+  }
+  SUBCASE("all messages") {
+    request.type = vote.type = ack.type = append.type;
+    CHECK(recognize().patterns.empty());
   }
 }
 

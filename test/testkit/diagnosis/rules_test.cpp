@@ -274,6 +274,15 @@ TEST_CASE_FIXTURE(first_term, "rules: a put that was forwarded twice may take ef
     for (const int leader : {0, 1})
       send(4, leader, "forward", R"("value":"oldvalue")");
   }
+  SUBCASE("it was, inside replies to appends") {
+    for (const int leader : {1, 2})
+      send(0, leader, "refused", R"("puts":["oldvalue"])");
+  }
+  SUBCASE("replies only echo it") {
+    for (const int leader : {0, 1})
+      send(4, leader, "refused", R"("entries":["oldvalue"])");
+    expected = "read-by-deposed-leader!";
+  }
   read(0, "oldvalue");
   CHECK(verdict() == expected);
 }

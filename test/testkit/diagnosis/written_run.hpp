@@ -117,6 +117,8 @@ class written_run {
         index_offset;
     if (!recognizes_votes)
       protocol.patterns.erase(diagnosis::role::vote);
+    if (!recognizes_appends)
+      protocol.patterns.erase(diagnosis::role::append);
     if (!is_recognized)
       protocol = {};
     protocol.timers = timers;
@@ -147,6 +149,7 @@ class written_run {
   std::size_t requests = 0; ///< of the scenario's steady load
   bool is_recognized = true;
   bool recognizes_votes = true;
+  bool recognizes_appends = true;
   int index_offset = 0; ///< of the previous index
   diagnosis::timers timers{150ms, 6s};
   course::failure_kind failure = course::failure_kind::wrong_value;

@@ -32,7 +32,7 @@ bool is_leaderless(const raft_run& run, instant time) {
     if (followers[append->from].size() + 1 >= run.observed.majority())
       return false;
   }
-  return run.known.has(role::vote_request);
+  return run.shows_leaders();
 }
 
 /// Finds an outage without a recognized protocol, by the member `leader` that the course demands in messages.
@@ -250,7 +250,7 @@ std::optional<likely_cause> explain_stall(const checked_run& run, const operatio
                          no_replica,
                          "No replica answered any message, from a peer or from a client.",
                          {handling(stalled.front()->attempts.front().request, "gets a request")}}};
-  if (!run.known.has(role::vote_request))
+  if (!run.shows_leaders())
     if (auto cause = explain_by_claims(run, stalled))
       return cause;
   operation_list leaderless, unanswered;

@@ -33,6 +33,7 @@ constexpr double min_following_request = 0.8; ///< of a type of reply
 constexpr double min_naming_candidate = 0.6;
 constexpr double min_telling_field = 0.8; ///< how much more often one of two kinds of reply has it
 constexpr double min_relayed = 0.5;       ///< of the messages of a type that show a put
+constexpr double min_for_clients = 0.5;   ///< of the messages of a type that only relays
 constexpr double max_unrequested_votes = 0.2;
 constexpr double max_votes_after_append = 0.7; ///< a winner's first append can overtake half of its votes
 constexpr std::size_t min_fruitless_terms = 3;
@@ -85,7 +86,7 @@ struct shared_type {
 class recognizer {
  public:
   recognizer(const std::vector<const transcript*>& runs, protocol given)
-      : runs_(runs), result_(std::move(given)) {
+      : runs_(runs), given_(given), result_(std::move(given)) {
     for (std::size_t run = 0; run < runs.size(); ++run)
       for (const auto& item : runs[run]->peer_messages) {
         auto& lists = types_[item.body->type].by_run;
@@ -108,8 +109,10 @@ class recognizer {
     if (is_open(role::vote_request))
       result_.has(role::append) ? find_vote_requests() : find_fruitless_vote_requests();
     find_append_terms();
+    drop_two_way_types(role::vote_request, "the requests for votes could not be told from their replies");
     if (is_open(role::vote))
       find_votes();
+    drop_two_way_types(role::append, "the appends could not be told from their replies");
     if (is_open(role::append_ack))
       find_acks();
     for_each_run([&](const raft_run& run) { result_.reply_delay = run.reply_delay(); });
@@ -126,6 +129,22 @@ class recognizer {
     });
   }
   const type_profile& profile_of(const message& item) const { return types_.at(item.body->type); }
+
+  /// Takes a role away from the types that also have its replies, once the later steps no longer need it. The
+  /// rules would take each replica that replies for a candidate or a leader.
+  void drop_two_way_types(role part, std::string_view doubt) {
+    if (is_open(part) || given_.patterns.contains(part) ||
+        std::erase_if(result_.patterns.at(part),
+                      [&](const pattern& item) { return types_.at(item.type).is_two_way(); }) == 0)
+      return;
+    result_.doubts[part] = doubt;
+    if (!result_.has(part))
+      result_.patterns.erase(part);
+    if (part == role::vote_request && !given_.patterns.contains(role::pre_vote_request))
+      result_.patterns.erase(role::pre_vote_request);
+    if (is_open(role::vote_request)) // they may have the type of the appends too
+      result_.doubts.emplace(role::vote_request, doubt);
+  }
 
   /// Interprets each run with what is known so far.
   void for_each_run(const std::function<void(const raft_run&)>& visit) const {
@@ -159,11 +178,32 @@ class recognizer {
     return result.value() > min_relayed;
   }
 
-  /// The sender has the put from its client. A reply that echoes a put mostly comes from another replica.
-  bool relays_requests(const std::string& type) const {
-    return usually_shows(type, [](const transcript&, const message& item, const operation& put) {
-      return put.attempts.back().request.to == item.from;
-    });
+  /// Whether most of the type's messages show a put, or are their sender's first since a client's request. A
+  /// burst counts once.
+  bool is_sent_for_clients(const std::string& type) const {
+    share result;
+    for (std::size_t run = 0; run < runs_.size(); ++run) {
+      std::set<std::pair<replica_id, instant>> requests;
+      for (const auto& request : runs_[run]->operations)
+        for (const auto& sent : request.attempts)
+          requests.emplace(sent.request.to, sent.request.arrival);
+      std::map<replica_id, instant> latest;
+      for (const auto* item : types_.at(type).by_run[run])
+        if (const auto since = std::exchange(latest[item->from], item->sent);
+            item->sent - since > prompt_reply)
+          result.add(!item->body->puts.empty() || requests.upper_bound({item->from, since}) !=
+                                                      requests.upper_bound({item->from, item->sent}));
+    }
+    return result.value() > min_for_clients;
+  }
+
+  /// Whether the type has no other job than to pass on the requests of its sender's clients. A reply that
+  /// echoes a put mostly comes from another replica, and one that takes puts along is mostly sent without.
+  bool only_relays_requests(const std::string& type) const {
+    const auto is_from_client = [](const transcript&, const message& item, const operation& put) {
+      return passes_on(item, put);
+    };
+    return usually_shows(type, is_from_client) && is_sent_for_clients(type);
   }
 
   /// The receiver at once answers a request that has the value.
@@ -191,13 +231,14 @@ class recognizer {
     return most_frequent(counts);
   }
 
-  /// The share of the type's messages whose sender has just sent one of the other type.
+  /// The share of the type's messages whose sender has just sent one of the other type, and not as a reply.
   double share_following(const std::string& type, const std::string& other) const {
+    const auto& profile = types_.at(other);
     share result;
     for (const auto* run : runs_) {
       std::map<replica_id, instant> latest;
       for (const auto& item : run->peer_messages)
-        if (item.body->type == other)
+        if (item.body->type == other && (!profile.is_two_way() || profile.sent_to_many.contains(&item)))
           latest[item.from] = item.sent;
         else if (item.body->type == type && !run->operations.empty() &&
                  item.sent >= run->operations.front().first_sent())
@@ -229,6 +270,8 @@ class recognizer {
 
   term_link link(const typed_field& request, const typed_field& append) const {
     term_link result{request, append, sounds_like_term(request.name) && sounds_like_term(append.name)};
+    // If replies have the type of appends, only its first sender in a term is the leader.
+    const bool is_two_way = types_.at(append.type).is_two_way();
     std::vector<duration> lead_times;
     for (const auto* run : runs_) {
       std::map<replica_id, const message*> requests;
@@ -237,7 +280,8 @@ class recognizer {
         if (item.body->type == request.type)
           requests[item.from] = &item;
         const auto term = item.body->type == append.type ? item.body->number(append.name) : std::nullopt;
-        if (!term || terms.contains({*term, item.from}))
+        const auto leader = is_two_way ? no_replica : item.from;
+        if (!term || terms.contains({*term, leader}))
           continue;
         const auto* last = requests[item.from];
         if (!terms.empty())
@@ -248,7 +292,7 @@ class recognizer {
           result.last_requests.push_back(last);
           lead_times.push_back(item.sent - last->sent);
         }
-        terms.emplace(*term, item.from);
+        terms.emplace(*term, leader);
       }
     }
     result.lead_time = percentile(lead_times, 50);
@@ -529,6 +573,7 @@ class recognizer {
       const auto value = vote.where.contains(item.name) ? vote.where.at(item.name) : "";
       return is_envelope(item.name) || item.name == vote.term ||
              types_.at(vote.type).padding.contains(item.name) ||
+             types_.at(vote.type).put_fields.contains(item.name) ||
              flag_value(example, item.name) == "(sender)" || value == "(receiver)" ||
              (!value.empty() && (!item.number || request.where.contains(item.name))) ||
              sounds_like_log(item.name) || name_has(item.name, {"mid", "uuid", "seq", "time"});
@@ -630,9 +675,9 @@ class recognizer {
     find_reply_term(*vote);
     require_candidate(*vote, examples);
     if (shared_ && shared_->name.empty()) {
-      result_.doubt_about_votes = "votes could not be told from acknowledgements";
+      result_.doubts[role::vote] = "votes could not be told from acknowledgements";
     } else if (!is_plain(*vote, example)) {
-      result_.doubt_about_votes = "no field of the replies to candidates tells a vote from a refusal";
+      result_.doubts[role::vote] = "votes could not be told from refusals";
     } else {
       add(role::vote, *vote);
       add_refusals(role::vote_refusal, refusals_for(*vote, role::vote_request));
@@ -647,7 +692,7 @@ class recognizer {
     for (const auto& [type, profile] : types_) {
       const bool is_taken = shared_ && shared_->type == type ? shared_->name.empty() : has_role(type);
       share follows_append;
-      if (!is_taken && !profile.fans_out() && !is_client_type(type) && !relays_requests(type))
+      if (!is_taken && !profile.fans_out() && !is_client_type(type) && !only_relays_requests(type))
         for_each_reply(narrowed(type, role::append), [&](const message&, const raft_message* request) {
           follows_append.add(request && request->part == role::append);
         });
@@ -680,6 +725,7 @@ class recognizer {
   }
 
   const std::vector<const transcript*>& runs_;
+  const protocol given_;
   protocol result_;
   std::map<std::string, type_profile> types_;
   std::optional<shared_type> shared_;

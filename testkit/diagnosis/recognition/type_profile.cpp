@@ -1,5 +1,6 @@
 #include "testkit/diagnosis/recognition/type_profile.hpp"
 
+#include "testkit/diagnosis/raft_run.hpp"
 #include "testkit/diagnosis/recognition/name_hints.hpp"
 
 namespace troupe::diagnosis {
@@ -45,6 +46,24 @@ std::map<std::string, bool> find_unused_fields(const type_profile& profile) {
   return is_unused;
 }
 
+/// The messages that their sender has sent to nearly all peers at once.
+std::set<const message*> find_sent_to_many(const message_list& messages, std::size_t replicas) {
+  constexpr duration round_length = 30ms;
+  std::set<const message*> found;
+  std::vector<message_list> by_sender(replicas);
+  for (const auto* item : messages)
+    by_sender[item->from.value].push_back(item);
+  for (const auto& sent : by_sender)
+    for (auto first = sent.begin(), next = first; first != sent.end(); first = next) {
+      std::set<replica_id> receivers;
+      for (; next != sent.end() && (*next)->sent - (*first)->sent <= round_length; ++next)
+        receivers.insert((*next)->to);
+      if (receivers.size() >= std::max<std::size_t>(2, replicas - 2))
+        found.insert(first, next);
+    }
+  return found;
+}
+
 } // namespace
 
 void remove_padding(std::map<std::string, type_profile>& types) {
@@ -72,18 +91,20 @@ void remove_padding(std::map<std::string, type_profile>& types) {
 }
 
 void measure_fan_out(type_profile& profile, const message_list& messages, std::size_t replicas) {
-  constexpr duration round_length = 30ms;
-  std::vector<message_list> by_sender(replicas);
-  for (const auto* item : messages)
-    by_sender[item->from.value].push_back(item);
-  for (const auto& sent : by_sender)
-    for (std::size_t first = 0, next = 0; first < sent.size(); first = next) {
-      std::set<replica_id> receivers;
-      for (; next < sent.size() && sent[next]->sent - sent[first]->sent <= round_length; ++next)
-        receivers.insert(sent[next]->to);
-      profile.to_many.total += next - first;
-      profile.to_many.hits += receivers.size() >= std::max<std::size_t>(2, replicas - 2) ? next - first : 0;
+  const auto to_many = find_sent_to_many(messages, replicas);
+  profile.sent_to_many.insert(to_many.begin(), to_many.end());
+  std::map<std::pair<replica_id, replica_id>, instant> unanswered; // the last arrival on each link
+  for (const auto* item : messages) {
+    profile.to_many.add(to_many.contains(item));
+    if (!to_many.contains(item)) {
+      const auto request = unanswered.extract({item->to, item->from});
+      if (request && item->sent >= request.mapped() && item->sent - request.mapped() <= prompt_reply)
+        ++profile.answered_in_kind.hits;
+    } else if (item->is_delivered()) {
+      unanswered[{item->from, item->to}] = item->arrival;
+      ++profile.answered_in_kind.total;
     }
+  }
 }
 
 void profile_fields(type_profile& profile) {

@@ -17,7 +17,7 @@ bool may_be_repeated(const raft_run& run, put_index put, instant until) {
   };
   const auto forwarded =
       std::ranges::count_if(run.sent_between(request.first_sent(), until), [&](const auto& item) {
-        return item.part == role::other && item.is_delivered() && run.proposes(item, put);
+        return item.part != role::append && item.is_delivered() && run.proposes(item, put);
       });
   return forwarded > (request.attempts.size() == 1 ? 1 : 0) ||
          std::any_of(request.attempts.begin(), request.attempts.end() - 1, was_kept);
@@ -166,7 +166,7 @@ bool has_received_term(const raft_run& run, replica_id replica, std::int64_t ter
 instant next_append(const checked_run& run, instant time) {
   const auto later = run.sent_between(time, never);
   const auto next = std::ranges::find(later, role::append, &raft_message::part);
-  return next == later.end() ? run.end() : next->sent;
+  return next != later.end() ? next->sent : run.shows_leaders() ? run.end() : time;
 }
 
 // ---- logs
@@ -406,6 +406,8 @@ check_result report_loops(rule broken, const retry_loops& loops, std::string sum
 // ---- messages
 
 bool answers_nothing(const raft_run& run) {
+  if (!run.known.doubts.empty()) // a doubt arises only from replies
+    return false;
   std::map<replica_id, std::int64_t> terms;
   for (const auto& item : run.messages) {
     auto& term = terms.try_emplace(item.from, item.term.value_or(0)).first->second;

@@ -17,7 +17,8 @@ std::optional<std::int64_t> term_of_ok(const raft_run& run, put_index put);
 bool has_received_term(const raft_run& run, replica_id replica, std::int64_t term, instant time);
 /// How long a leader usually leaves a follower without an append.
 duration heartbeat_interval(const raft_run& run);
-/// When a replica next sends an append, or else the end of the run.
+/// When a replica next sends an append, or else the end of the run. It is `time` if the run does not show
+/// that.
 instant next_append(const checked_run& run, instant time);
 
 // ---- logs
