@@ -24,7 +24,7 @@ void core::handle(connection_closed& in) {
     return;
   // The followers see a crash at the same moment, and would split the vote.
   constexpr int late_ranks = 20;
-  const auto rank = (campaigns_late() ? late_ranks : 0) + (fitness_.is_loading ? late_ranks : 0) +
+  const auto rank = (campaigns_late() ? late_ranks : 0) + (fitness_.must_hand_over ? late_ranks : 0) +
                     std::ranges::count_if(active_configuration().voters, [&](replica_id voter) {
                       return voter < self_ && voter != in.peer;
                     });
@@ -126,7 +126,7 @@ bool core::have_followers_a_quorum() const {
 void core::hand_over_if_unfit() {
   auto& state = leader_state();
   state.is_stopgap &= fitness_.is_unfit;
-  if (!(state.is_stopgap || fitness_.is_loading) || state.transfer || commit_ < state.term_start ||
+  if (!(state.is_stopgap || fitness_.must_hand_over) || state.transfer || commit_ < state.term_start ||
       now_ < next_handover_at_)
     return;
   transfer_leadership handover{pick_transferee(*this, now_)};

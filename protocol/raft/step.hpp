@@ -168,12 +168,12 @@ struct link_progress {
 struct leader_fitness {
   /// This replica campaigns late. If it wins all the same, it hands over to a successor.
   bool is_unfit = false;
-  /// It can serve no request, so it hands over even if it was asked to lead.
-  bool is_loading = false;
+  /// It can serve no request, or holds up those of the others. It hands over even if it was asked to lead.
+  bool must_hand_over = false;
   std::vector<replica_id> successors = {}; ///< the other replicas that are fit
   replica_id preferred = no_replica;       ///< the first choice among those
   bool operator==(const leader_fitness&) const = default;
-  TROUPE_FIELDS("leader_fitness", is_unfit, is_loading, successors, preferred);
+  TROUPE_FIELDS("leader_fitness", is_unfit, must_hand_over, successors, preferred);
 };
 
 /// A sign of life from the state machine. With options::stall_margin, it must arrive several times per

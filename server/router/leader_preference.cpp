@@ -99,7 +99,7 @@ raft::leader_fitness leader_preference::fitness(const resp::node_status& status,
   // A load can be too short to count as a condition.
   const bool hands_over =
       status.cluster.condition.leadership() == leader_rule::hands_over || context_.state.loading();
-  raft::leader_fitness result{.is_unfit = hands_over, .is_loading = hands_over || is_slow_leader};
+  raft::leader_fitness result{.is_unfit = hands_over, .must_hand_over = hands_over || is_slow_leader};
   for (const auto& node : status.cluster.endpoints) {
     const auto known = std::ranges::find(members, node.id, &member::id); // none is, until the data is loaded
     if (node.id == status.cluster.id) // Raft has its own backoff in place of the penalty

@@ -208,7 +208,7 @@ TEST_CASE_FIXTURE(server_node,
   }
   SUBCASE("it is loading") {
     become_leader();
-    fitness.is_loading = true;
+    fitness.must_hand_over = true;
     expected = id_of(2);
     SUBCASE("and chooses") {}
     SUBCASE("but is already handing over") { step(raft::transfer_leadership{expected = id_of(1)}); }
