@@ -22,18 +22,18 @@ effects core::step(instant now, input in) {
   context_.set_time(now);
   std::visit([this](auto& message) { handle(message); }, in);
   if (!effects_.fatal_error)
-    finish_step();
+    finish_step(now);
   if (context_.setup.hooks.on_violation && !effects_.fatal_error)
     check_invariants();
   return std::exchange(effects_, {});
 }
 
 /// Sends what the step has collected, and sets the timers.
-void core::finish_step() {
+void core::finish_step(instant began_at) {
   context_.update_time(); // the step may have been slow, and the wait for the leader begins only now
   has_unserved_reads_ |= replication_.send_batches() || context_.busy.must_yield();
   flow_.finish_step();
-  if (slow_leader_.update())
+  if (slow_leader_.update(began_at))
     responses_.request_status();
   if (responses_.is_due()) {
     const bool was_full = !responses_.has_room();

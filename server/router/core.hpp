@@ -81,7 +81,7 @@ class core {
   void handle(actors::start);
   void handle(const tick&);
 
-  void finish_step();
+  void finish_step(instant began_at);
   replication::verdict screen_write(replication::candidate& entry, replication::footprint unapplied);
   bool is_name_of_other_shard(std::string_view name) const;
   void try_to_lead();

@@ -79,8 +79,10 @@ void leader_preference::update_penalty(const member& node) {
   if (term == term_number{} || term <= penalties_[node.name].term)
     return;
   auto& last = penalties_[node.name];
-  const auto length =
-      context_.now() > last.end + longest ? shortest : std::clamp(2 * last.length, shortest, longest);
+  // Without this, one incident a day would in the end leave no node fit to lead.
+  const bool is_forgotten =
+      context_.now() > last.end + std::max<duration>(last.length, std::chrono::hours(1));
+  const auto length = is_forgotten ? shortest : std::clamp(2 * last.length, shortest, longest);
   last = {term, length, context_.now() + length};
 }
 

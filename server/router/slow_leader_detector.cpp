@@ -2,15 +2,28 @@
 
 namespace troupe::router {
 
-bool slow_leader_detector::update() {
-  if (context_.is_leader() && !context_.is_up_to_date())
-    track_backlog();
-  else
+bool slow_leader_detector::update(instant step_began_at) {
+  if (!context_.is_leader()) {
     backlog_.reset();
-  const bool is_slow = context_.is_leader() && (flow_.is_too_slow() || is_backlog_overdue());
+    return std::exchange(is_slow_, false);
+  }
+  // One slow request, such as a script, would hold up any leader. This one gets time to catch up.
+  if (context_.now() >= step_began_at + flow_.max_wait() / 2)
+    excused_until_ = context_.now() + flow_.max_wait();
+  context_.is_up_to_date() ? backlog_.reset() : track_backlog();
+  const bool is_slow = (flow_.is_too_slow() || is_backlog_overdue()) && context_.now() >= excused_until_;
   if (is_slow)
-    blamed_until_ = context_.now() + context_.config.request_timeout;
+    on_slow();
   return std::exchange(is_slow_, is_slow) != is_slow;
+}
+
+void slow_leader_detector::on_slow() {
+  blamed_until_ = context_.now() + context_.config.request_timeout;
+  if (std::exchange(logged_term_, context_.soft_state.term) != context_.soft_state.term)
+    context_.host.log(
+        actors::log_level::warning,
+        "this leader applies entries too slowly, and hands over if another voter is fit to lead. "
+        "Check its load and its disk");
 }
 
 void slow_leader_detector::track_backlog() {
@@ -35,10 +48,6 @@ bool slow_leader_detector::is_backlog_overdue() const {
 void slow_leader_detector::before_role_change(replica_id new_leader) {
   if (new_leader == context_.self() || context_.now() >= std::exchange(blamed_until_, {}))
     return;
-  context_.host.log(
-      actors::log_level::warning,
-      "this node has applied entries too slowly as the leader, so the others will pass it over for "
-      "a while. Check its load and its disk");
   members_.set_slow_term(context_.soft_state.term);
   members_.report_now();
 }

@@ -14,7 +14,7 @@ class slow_leader_detector {
       : context_(node), members_(members), snapshots_(snapshots), flow_(flow) {}
 
   /// Returns whether `is_slow` has changed. Call at the end of each step.
-  bool update();
+  bool update(instant step_began_at);
   bool is_slow() const { return is_slow_; }
   /// Tells the peers if this node loses its leadership after it has been slow, so that they pass it over.
   /// Call before the context gets the new role.
@@ -28,6 +28,7 @@ class slow_leader_detector {
     instant peer_ahead_since{}; ///< when this node learned of `applied_by_peer`, if it has not reached that
   };
 
+  void on_slow();
   void track_backlog();
   bool is_backlog_overdue() const;
 
@@ -37,6 +38,8 @@ class slow_leader_detector {
   const flow_control& flow_;
   std::optional<backlog> backlog_;
   instant blamed_until_; ///< a transfer stops the writes, so a slow leader can catch up before it ends
+  instant excused_until_;
+  term_number logged_term_;
   bool is_slow_ = false;
 };
 

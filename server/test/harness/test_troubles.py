@@ -128,24 +128,26 @@ def test_an_endless_job_lets_snapshots_finish_in_bounded_memory_and_log(cluster,
 # ---- A slow leader
 
 
-def count_handovers(group):
-    return sum(node.output().count("applied entries too slowly") for node in group)
+def term_of(group):
+    return max(node.number("raft_term") for node in group)
 
 
 def overwrite_beside_snapshot(cluster, leader, follower, slow_disks, kind, seconds):
     """Clients write 3 MB/s within their allowances, and a job as much as it may, while the leader takes a snapshot. Returns the
-    longest wait of a client of this kind."""
+    longest wait of a client of this kind, and the number of elections."""
     store_random_values(follower, LARGE_VALUES)
     save(cluster, leader.group)
     cluster.make_leader(leader)
+    first_term = term_of(leader.group)
     for disk in slow_disks:
         disk.set(bytes_per_second=12 * MB)
     with running(cluster, [each(follower, None, n) for n, each in enumerate([kind, Medium, Medium, Medium])]) as clients:
         leader.call("BGSAVE", "SCHEDULE")
         overwrite_random_values(follower, seconds)
-    cluster.say(f"the longest wait: {clients[0].longest_wait:.2f} s, with {count_handovers(leader.group)} handovers")
+    elections = term_of(leader.group) - first_term
+    cluster.say(f"the longest wait: {clients[0].longest_wait:.2f} s, with {elections} elections")
     assert not any(client.errors for client in clients)
-    return clients[0].longest_wait
+    return clients[0].longest_wait, elections
 
 
 @pytest.mark.large
@@ -153,16 +155,16 @@ def overwrite_beside_snapshot(cluster, leader, follower, slow_disks, kind, secon
 @pytest.mark.parametrize("is_preferred", [False, True])
 def test_a_leader_with_a_slow_snapshot_hands_over_once_and_no_script_waits(cluster, is_preferred):
     (leader, follower, _), disks = start(cluster, *["--preferred-leaders=a1"] * is_preferred)
-    assert overwrite_beside_snapshot(cluster, leader, follower, disks[:1], Script, seconds=45 if is_preferred else 15) < 2
-    assert count_handovers(leader.group) == 1 and cluster.leader(leader.group) is not leader
+    wait, elections = overwrite_beside_snapshot(cluster, leader, follower, disks[:1], Script, seconds=45 if is_preferred else 15)
+    assert wait < 2 and elections == 1
 
 
 @pytest.mark.large
 @pytest.mark.alone
 def test_on_equally_slow_disks_no_read_waits_and_leadership_does_not_circle(cluster):
     (leader, follower, _), disks = start(cluster)
-    assert overwrite_beside_snapshot(cluster, leader, follower, disks, Reader, seconds=60) < 2
-    assert all(count_handovers([node]) <= 1 for node in leader.group) and count_handovers(leader.group) < 3
+    wait, elections = overwrite_beside_snapshot(cluster, leader, follower, disks, Reader, seconds=60)
+    assert wait < 2 and elections < 3
 
 
 @pytest.mark.large
@@ -172,8 +174,8 @@ def test_a_slow_leader_hands_over_to_the_previous_release(cluster, old_release):
     follower.programs = other.programs = old_release
     disk = SlowDisk(leader)
     cluster.start(group)
-    assert overwrite_beside_snapshot(cluster, leader, follower, [disk], Script, seconds=15) < 2
-    assert cluster.leader(group) is not leader
+    wait, elections = overwrite_beside_snapshot(cluster, leader, follower, [disk], Script, seconds=15)
+    assert wait < 2 and elections == 1
 
 
 @pytest.mark.large
@@ -181,12 +183,13 @@ def test_a_slow_leader_hands_over_to_the_previous_release(cluster, old_release):
 @pytest.mark.parametrize("busy_loops", [0, 6])
 def test_bulk_jobs_cause_no_handover_on_an_idle_host_and_no_circle_on_a_busy_one(cluster, busy_loops):
     group = start(cluster)[0]
+    first_term = term_of(group)
     for n in range(busy_loops):
         Process(cluster, f"loop{n}", ["sh", "-c", "while :; do :; done"]).start()
     for name, origin in itertools.product(["sessions", "documents", "members", "scripts"], group[:2]):
         Job(name, cluster.directory, scale=0.2 if busy_loops else 0.5).run(origin)
-    cluster.say(f"{count_handovers(group)} handovers")
-    assert count_handovers(group) <= (2 if busy_loops else 0)
+    cluster.say(f"{(elections := term_of(group) - first_term)} elections")
+    assert elections <= (2 if busy_loops else 0)
 
 
 # ---- A halted node

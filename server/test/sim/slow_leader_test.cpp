@@ -19,7 +19,8 @@ struct slow_leader_fixture : server_fixture {
       : server_fixture({.server = {.snapshot_after_bytes = 64 << 20,
                                    .snapshot_chunk_bytes = 200,
                                    .write_window = {1'000, 16'000, 32'000},
-                                   .topology = topology}}) {
+                                   .topology = topology,
+                                   .scripts_take_time = true}}) {
     first_leader = elect();
     other = follower();
     for (int key = 0; key < 30; ++key)
@@ -79,7 +80,7 @@ TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: it hands over if its snapsh
   begin_slow_snapshot(first_leader);
   CHECK(longest_wait(script, 4s) < max_wait);
   CHECK(handovers() == 1);
-  CHECK(warnings.find("applied entries too slowly") != std::string::npos);
+  CHECK(warnings.find("applies entries too slowly") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: it hands over if it lags behind many small clients") {
@@ -100,6 +101,20 @@ TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: an entry that is slow on al
   CHECK(handovers() == 0);
 }
 
+TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: slow reads beside a job cause no handover") {
+  for (const auto node : ids())
+    set_apply_rate(node, 200'000);
+  send_job(other, 4'000);
+  for (int steps = 10'000; steps <= 40'000; steps += 3'000) {
+    const auto began = now();
+    REQUIRE(call(first_leader, fmt::format("EVAL_RO \"for n = 1, {} do end return 0\" 0", steps)) ==
+            ":0\r\n");
+    REQUIRE(now() - began > 400ms);
+    run_for(300ms);
+  }
+  CHECK(handovers() == 0);
+}
+
 TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: without a fit successor, it keeps setting the pace") {
   for (const auto node : followers())
     REQUIRE(call(node, "CONFIG SET draining yes") == "+OK\r\n");
@@ -110,6 +125,7 @@ TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: without a fit successor, it
   SUBCASE("its snapshot is slow") { begin_slow_snapshot(first_leader); }
   CHECK(longest_wait(read_request, 15s) < max_wait);
   CHECK(handovers() == 0);
+  CHECK(warnings.find("applies entries too slowly") != std::string::npos);
   CHECK(call(first_leader, "INFO raft").find("raft_unready_reason:\r\n") != std::string::npos);
 }
 
@@ -124,10 +140,12 @@ TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: if each leader is slow, lea
   CHECK(handovers() == 2);
 }
 
-TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: a preferred one is tried ever more rarely") {
+TEST_CASE_FIXTURE(slow_leader_fixture,
+                  "slow leader: a preferred one is tried ever more rarely, until it is well") {
   REQUIRE(call(other, "CONFIG SET preferred-leaders " + name_of(first_leader)) == "+OK\r\n");
   const auto leads = [this] { return established_leader() == first_leader; };
-  for (const auto penalty : {2min, 4min}) {
+  for (const auto& [pause, penalty] : {std::pair(0min, 2min), {0min, 4min}, {61min, 2min}}) {
+    run_for(pause);
     begin_slow_snapshot(first_leader);
     CHECK(longest_wait(script, 3s) < max_wait);
     REQUIRE_FALSE(leads());
