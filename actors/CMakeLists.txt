@@ -1,9 +1,9 @@
 # What every node has, also a server: the raft and log store actors, their scheduler and the event loop.
-troupe_library(troupe_node INSTALL PRECOMPILE caf
+troupe_library(troupe_consensus INSTALL PRECOMPILE caf
   SOURCES
     raft.cpp
     log_store.cpp
-    runtime/node.cpp
+    runtime/actor_group.cpp
     runtime/commit_queue.cpp
     runtime/event_loop.cpp
     runtime/loop_scheduler.cpp
@@ -12,9 +12,12 @@ troupe_library(troupe_node INSTALL PRECOMPILE caf
 # The course replica: its network and router actors, their wiring, and its socket.
 troupe_library(troupe_actors INSTALL PRECOMPILE caf
   SOURCES network.cpp router.cpp replica.cpp json/simulator_socket.cpp
-  PUBLIC troupe_node troupe_state troupe_json troupe_trace)
+  PUBLIC troupe_consensus troupe_state troupe_json troupe_trace)
 
 add_subdirectory(disk)
 add_subdirectory(json)
+if(TARGET OpenSSL::SSL)
+  add_subdirectory(net)
+endif()
 add_subdirectory(state)
 add_subdirectory(trace)

@@ -4,8 +4,8 @@
 
 #include "actors/network.hpp"
 #include "actors/router.hpp"
+#include "actors/runtime/actor_group.hpp"
 #include "actors/runtime/commit_queue.hpp"
-#include "actors/runtime/node.hpp"
 #include "actors/state/key_value_store.hpp"
 
 #include <memory>
@@ -31,7 +31,7 @@ struct replica_setup {
 
 /// The four actors of one replica. If one ends before `stop`, for any reason, all do, and `host.fatal` is
 /// called.
-class replica : public node {
+class replica : public actor_group {
  public:
   /// Spawns and starts the four actors, on a loop or in a `caf::actor_system`. The storage and the transports
   /// must outlive the actors, which exit some time after `stop`.

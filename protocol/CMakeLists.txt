@@ -35,6 +35,11 @@ troupe_library(troupe_protocol INSTALL
   PUBLIC fmt::fmt troupe_boost
   PRIVATE troupe_xxhash)
 
+# What a cluster on a real network needs besides Raft: addresses, founding, and the monitoring of connections.
+troupe_library(troupe_cluster_protocol INSTALL
+  SOURCES cluster/bootstrapper.cpp cluster/connection_monitor.cpp cluster/host_port.cpp cluster/tcp_raft_options.cpp
+  PUBLIC troupe_protocol)
+
 # Raft's safety properties across nodes, which only simulations check.
 troupe_library(troupe_raft_invariants INSTALL
   SOURCES raft/invariants.cpp

@@ -3,6 +3,7 @@ troupe_library(troupe_disk INSTALL
   SOURCES
     background_storage.cpp
     disk_log.cpp
+    durable_paths.cpp
     memory_storage.cpp
     posix_file_system.cpp
     record.cpp

@@ -1,7 +1,7 @@
 #include "app/replica/tracing.hpp"
 
+#include "actors/trace/real_clock.hpp"
 #include "app/command_line.hpp"
-#include "app/trace_clock.hpp"
 #include "app/version.hpp"
 
 #include <fmt/format.h>
@@ -17,15 +17,15 @@ namespace {
 instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
 trace::header make_header(const replica_arguments& args) {
-  return with_clock({.program = std::string(version),
-                     .mode = "real",
-                     .scenario = "",
-                     .seed = args.raft.seed,
-                     .command = args.command,
-                     .replica = to_string(args.directory.self()),
-                     .replicas = args.directory.members().size(),
-                     .start_time = now(),
-                     .members = args.directory.members()});
+  return trace::with_clock({.program = std::string(version),
+                            .mode = "real",
+                            .scenario = "",
+                            .seed = args.raft.seed,
+                            .command = args.command,
+                            .replica = to_string(args.directory.self()),
+                            .replicas = args.directory.members().size(),
+                            .start_time = now(),
+                            .members = args.directory.members()});
 }
 
 } // namespace

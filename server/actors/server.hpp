@@ -1,8 +1,8 @@
 #pragma once
 // A node that speaks the Redis protocol.
 
+#include "actors/runtime/actor_group.hpp"
 #include "actors/runtime/commit_queue.hpp"
-#include "actors/runtime/node.hpp"
 #include "server/actors/server_hooks.hpp"
 #include "server/actors/server_interfaces.hpp"
 #include "server/resp/running_script.hpp"
@@ -44,7 +44,7 @@ struct server_loops {
   loop_scheduler& consensus; ///< the raft, log store and peer network actors, on the thread of the link
 };
 
-class server : public node {
+class server : public actor_group {
  public:
   /// Spawns and starts the five actors.
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate

@@ -1,5 +1,6 @@
 #include "server/admin/backup.hpp"
 
+#include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "server/admin/backup_directory.hpp"
 #include "server/admin/backup_download.hpp"
@@ -7,7 +8,6 @@
 #include "server/admin/login_options.hpp"
 #include "server/admin/subcommands.hpp"
 #include "server/common/crash_report.hpp"
-#include "server/disk/durable_paths.hpp"
 #include "server/disk/rejoin.hpp"
 
 #include <fmt/format.h>

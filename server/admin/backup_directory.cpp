@@ -1,9 +1,9 @@
 #include "server/admin/backup_directory.hpp"
 
+#include "actors/disk/durable_paths.hpp"
 #include "app/command_line.hpp"
 #include "server/admin/entry_summary.hpp"
 #include "server/admin/import/progress.hpp"
-#include "server/disk/durable_paths.hpp"
 
 #include <fmt/format.h>
 

@@ -1,10 +1,10 @@
 #include "server/admin/backup_set.hpp"
 
+#include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "app/command_line.hpp"
 #include "server/admin/backup_download.hpp"
 #include "server/admin/import/server_group.hpp"
-#include "server/disk/durable_paths.hpp"
 
 #include <fmt/format.h>
 

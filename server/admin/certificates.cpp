@@ -1,6 +1,6 @@
+#include "actors/disk/durable_paths.hpp"
+#include "actors/net/tls_files.hpp"
 #include "server/admin/subcommands.hpp"
-#include "server/common/tls_files.hpp"
-#include "server/disk/durable_paths.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -110,14 +110,14 @@ void save_pem(const std::string& path, const std::function<int(BIO*)>& encode) {
   disk::write_private_file(path, pem);
 }
 
-void write(const certified_key& pair, const common::tls_files& to) {
+void write(const certified_key& pair, const net::tls_files& to) {
   save_pem(to.certificate, [&](BIO* out) { return PEM_write_bio_X509(out, pair.certificate.get()); });
   save_pem(to.key, [&](BIO* out) {
     return PEM_write_bio_PrivateKey(out, pair.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   });
 }
 
-certified_key read(const common::tls_files& from) {
+certified_key read(const net::tls_files& from) {
   return {certificate_ptr(require(PEM_read_bio_X509(open(from.certificate).get(), nullptr, nullptr, nullptr),
                                   "read " + from.certificate)),
           key_ptr(require(PEM_read_bio_PrivateKey(open(from.key).get(), nullptr, nullptr, nullptr),
@@ -138,7 +138,7 @@ std::string unique_ca_name() {
 
 int make_certificates(const certificates_arguments& arguments) {
   disk::create_private_directories(arguments.directory);
-  const auto files = common::certificate_files(arguments.directory, "ca");
+  const auto files = net::certificate_files(arguments.directory, "ca");
   // Never replace an existing ca.pem, even if ca.key is missing: the key may be stored elsewhere.
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
   const auto ca = is_new ? issue_certificate(unique_ca_name(), nullptr) : read(files);
@@ -147,7 +147,7 @@ int make_certificates(const certificates_arguments& arguments) {
   for (const auto& name : arguments.names) {
     if (name == "ca" || name.find_first_of("/,") != name.npos)
       throw app::usage_error(fmt::format("invalid node name: {}", name));
-    write(issue_certificate(name, &ca), common::certificate_files(arguments.directory, name));
+    write(issue_certificate(name, &ca), net::certificate_files(arguments.directory, name));
   }
   fmt::print(
       "For peers, copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"

@@ -1,9 +1,9 @@
 #pragma once
 // The command-line options of subcommands that connect to a server.
 
+#include "actors/net/tls_files.hpp"
 #include "app/command_line.hpp"
 #include "server/admin/admin_client.hpp"
-#include "server/common/tls_files.hpp"
 
 namespace troupe::admin {
 
@@ -12,7 +12,7 @@ struct location_arguments {
   std::string name;
   std::string user;
   std::string password_file;
-  common::tls_files tls;
+  net::tls_files tls;
   std::string password_variable; ///< such as TROUPE_PASSWORD; see `find_password`
   bool is_one_shard = false;
 

@@ -1,11 +1,11 @@
 #include "server/app/lifecycle_driver.hpp"
 
+#include "actors/disk/durable_paths.hpp"
 #include "actors/disk/metadata_file.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "server/app/process/shutdown_latch.hpp"
 #include "server/app/security/saved_users.hpp"
 #include "server/app/waiting_node.hpp"
-#include "server/disk/durable_paths.hpp"
 #include "server/peer/identity_check.hpp"
 #include "server/store/dispatch/command_info.hpp"
 

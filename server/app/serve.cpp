@@ -1,6 +1,7 @@
 #include "server/app/serve.hpp"
 
 #include "actors/disk/posix_file_system.hpp"
+#include "actors/net/actor_thread.hpp"
 #include "app/any_storage.hpp"
 #include "app/command_line.hpp"
 #include "app/version.hpp"
@@ -17,7 +18,6 @@
 #include "server/app/process/timer_threads.hpp"
 #include "server/app/security/saved_users.hpp"
 #include "server/common/crash_report.hpp"
-#include "server/net/actor_thread.hpp"
 #include "server/peer/tcp_transport.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/server_state.hpp"

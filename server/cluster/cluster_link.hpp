@@ -1,10 +1,10 @@
 #pragma once
 // The interface between a server's peer network actor and its connections, which may be real or simulated.
 
+#include "protocol/cluster/bootstrap_messages.hpp"
 #include "protocol/ports.hpp"
 #include "protocol/raft/step.hpp"
 #include "protocol/state_checksum.hpp"
-#include "server/cluster/bootstrap_messages.hpp"
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
 #include "server/cluster/shards/shard_messages.hpp"

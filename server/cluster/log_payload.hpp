@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "protocol/cluster/bootstrap_messages.hpp"
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
 #include "protocol/raft/entry_data.hpp"
@@ -174,14 +175,6 @@ struct request_checksum {
   bool takes_snapshot = true; ///< false for the periodic comparison, which writes nothing to disk
   operation_origin origin = {};
   TROUPE_CODED_FIELDS("request_checksum", 23, takes_snapshot, origin);
-};
-
-struct initial_member {
-  replica_id id;
-  std::string name;
-  std::string address;
-  std::uint32_t version = 0; ///< the highest cluster version that the member supports
-  TROUPE_FIELDS("initial_member", id, name, address, version);
 };
 
 /// Sets the members. It is never proposed: the founders of a cluster start with it in their logs.

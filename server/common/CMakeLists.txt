@@ -14,7 +14,7 @@ troupe_library(troupe_crash_report
 
 troupe_library(troupe_server_common PRECOMPILE cli
   SOURCES option_advice.cpp passwords.cpp process.cpp reference_page.cpp tls.cpp
-  PUBLIC troupe_command_line troupe_crash_report OpenSSL::SSL)
+  PUBLIC troupe_command_line troupe_crash_report troupe_network)
 if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
   target_link_libraries(troupe_server_common PUBLIC troupe_jemalloc)
 endif()

@@ -1,6 +1,6 @@
 #pragma once
+#include "actors/net/tls_files.hpp"
 #include "actors/runtime/asio.hpp"
-#include "server/common/tls_files.hpp"
 
 #include <boost/asio/ssl/context.hpp>
 
@@ -10,10 +10,10 @@ namespace troupe::common {
 
 /// For the client port. A client certificate is optional; one signed by the CA replaces the password. Returns
 /// nullopt without files.
-std::optional<asio::ssl::context> client_listener_tls(const std::optional<tls_files>& files);
+std::optional<asio::ssl::context> client_listener_tls(const std::optional<net::tls_files>& files);
 /// For outbound connections: verifies the server against the CA. Returns nullopt without a CA.
-std::optional<asio::ssl::context> outbound_tls(const tls_files& files);
+std::optional<asio::ssl::context> outbound_tls(const net::tls_files& files);
 /// For peer connections: mutual TLS 1.3, verified against the CA. Returns nullopt without files.
-std::optional<asio::ssl::context> peer_tls_context(const std::optional<tls_files>& files);
+std::optional<asio::ssl::context> peer_tls_context(const std::optional<net::tls_files>& files);
 
 } // namespace troupe::common

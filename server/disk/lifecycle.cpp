@@ -247,7 +247,8 @@ void lifecycle::begin_bootstrap(const std::optional<cluster::bootstrap_state>& s
   // Written again, because the previous process may have stopped before the file's name was durable.
   write_metadata(files_, state);
   bootstrap_.emplace(cluster::bootstrap_options{options_.name, options_.list, options_.version,
-                                                options_.initial_members.front()},
+                                                options_.initial_members.front(),
+                                                cluster::founder_version_problem},
                      state, files_.random_key());
   phase_ = phase::bootstrapping;
   if (state.outcome)

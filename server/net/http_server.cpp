@@ -1,6 +1,6 @@
 #include "server/net/http_server.hpp"
 
-#include "server/net/descriptors.hpp"
+#include "actors/net/descriptors.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/text/ascii.hpp"

@@ -1,9 +1,9 @@
 #pragma once
 // The HTTP server for the status page, the Prometheus metrics and the health probes.
 
+#include "actors/net/listener.hpp"
+#include "actors/net/pending_handshakes.hpp"
 #include "actors/runtime/asio.hpp"
-#include "server/net/listener.hpp"
-#include "server/net/pending_handshakes.hpp"
 #include "server/resp/certificate_policy.hpp"
 #include "server/store/acl/user_table.hpp"
 

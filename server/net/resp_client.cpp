@@ -1,7 +1,7 @@
 #include "server/net/resp_client.hpp"
 
-#include "server/cluster/host_port.hpp"
-#include "server/net/connection_race.hpp"
+#include "actors/net/connection_race.hpp"
+#include "protocol/cluster/host_port.hpp"
 #include "server/resp/wire/command_encoder.hpp"
 #include "server/store/reply.hpp"
 

@@ -1,8 +1,8 @@
 #pragma once
 // A pipelining client for Troupe or Redis.
 
+#include "actors/net/stream.hpp"
 #include "actors/runtime/asio.hpp"
-#include "server/net/stream.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>

@@ -1,7 +1,7 @@
 #include "server/net/tcp_sockets.hpp"
 
-#include "server/net/descriptors.hpp"
-#include "server/net/stream.hpp"
+#include "actors/net/descriptors.hpp"
+#include "actors/net/stream.hpp"
 
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>

@@ -1,9 +1,9 @@
 #pragma once
 // The listeners and TCP or TLS sockets of Redis clients.
 
+#include "actors/net/listener.hpp"
+#include "actors/net/pending_handshakes.hpp"
 #include "actors/runtime/asio.hpp"
-#include "server/net/listener.hpp"
-#include "server/net/pending_handshakes.hpp"
 #include "server/resp/client_sockets.hpp"
 
 #include <functional>

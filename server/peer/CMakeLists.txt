@@ -1,6 +1,6 @@
 # The connections between nodes.
 troupe_library(troupe_peer PRECOMPILE caf
-  SOURCES address_overrides.cpp connector.cpp dialer.cpp exchange.cpp identity_check.cpp resolver.cpp
+  SOURCES address_overrides.cpp connector.cpp exchange.cpp identity_check.cpp
           shard_connection.cpp shard_link.cpp tcp_transport.cpp
   PUBLIC troupe_network troupe_frames)
 

@@ -2,7 +2,7 @@
 // See "The list overrides remembered addresses" in server/docs/design/identity.md.
 
 #include "protocol/added_field.hpp"
-#include "server/cluster/bootstrap_messages.hpp"
+#include "protocol/cluster/bootstrap_messages.hpp"
 
 #include <string>
 #include <utility>

@@ -26,7 +26,7 @@ void peer_exchange::on_written(boost::system::error_code error, std::size_t) {
 }
 
 bool peer_exchange::on_read(boost::system::error_code error, std::size_t) {
-  if (auto reply = frames_.next(frame_buffer_bytes))
+  if (auto reply = frames_.next(net::frame_buffer_bytes, decode_frame))
     finish(std::move(*reply));
   else if (!frames_.error().empty())
     finish(std::string("invalid response: is this a peer port?"));

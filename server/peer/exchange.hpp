@@ -1,18 +1,19 @@
 #pragma once
 // One request to a peer port and its response, on a connection of their own.
 
-#include "server/peer/dialer.hpp"
-#include "server/peer/framed_connection.hpp"
+#include "actors/net/dialer.hpp"
+#include "actors/net/framed_connection.hpp"
+#include "server/peer/frames.hpp"
 
 namespace troupe::peer {
 
-class peer_exchange : public framed_connection<peer_exchange> {
+class peer_exchange : public net::framed_connection<peer_exchange> {
  public:
   template <class Response>
   using result = std::variant<Response, std::string>; ///< the response, or a description of the failure
 
   /// @param timeout  for the whole exchange, including the lookup
-  peer_exchange(asio::io_context& io, resolver& names, std::shared_ptr<dialer> connector,
+  peer_exchange(asio::io_context& io, net::resolver& names, std::shared_ptr<net::dialer> connector,
                 std::chrono::seconds timeout)
       : names_(names), dialer_(std::move(connector)), deadline_timer_(io, timeout) {}
 
@@ -50,8 +51,8 @@ class peer_exchange : public framed_connection<peer_exchange> {
   bool on_read(boost::system::error_code error, std::size_t bytes);
   void finish(result<frame> outcome);
 
-  resolver& names_;
-  std::shared_ptr<dialer> dialer_;
+  net::resolver& names_;
+  std::shared_ptr<net::dialer> dialer_;
   std::function<void(result<frame>)> on_done_; ///< null once finished
   asio::steady_timer deadline_timer_;
   bool has_timed_out_ = false;

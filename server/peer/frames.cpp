@@ -48,7 +48,7 @@ void append_frame(std::string& out, const frame& message) {
   if (const auto* const chunk = raft_payload ? std::get_if<snapshot_chunk>(&raft_payload->message) : nullptr)
     if (auto compressed = compress_chunk(*chunk))
       return append_frame(out, std::move(*compressed));
-  append_with_length(out, message);
+  cluster::append_with_length(out, message);
 }
 
 std::optional<frame> decode_frame(std::string_view bytes, std::string& error) {
@@ -78,7 +78,7 @@ std::optional<frame> decode_frame(std::string_view bytes, std::string& error) {
 }
 
 void append_shard_frame(std::string& out, const cluster::shard_message& message) {
-  append_with_length(out, message);
+  cluster::append_with_length(out, message);
 }
 
 std::optional<cluster::shard_message> decode_shard_frame(std::string_view bytes, std::string& error) {

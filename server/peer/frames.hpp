@@ -4,10 +4,11 @@
 // server/test/net/frames_test.cpp.
 
 #include "protocol/added_field.hpp"
+#include "protocol/cluster/connection_monitor.hpp"
+#include "protocol/cluster/framing.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/validation.hpp"
 #include "server/cluster/cluster_link.hpp"
-#include "server/cluster/connection_monitor.hpp"
 #include "server/cluster/identity_guard.hpp"
 #include "server/cluster/messages.hpp"
 #include "server/cluster/rejoin.hpp"
@@ -146,13 +147,9 @@ using frame = std::variant<introduction, raft_frame, router_frame, acceptance, r
                            superseded, bootstrap_hello, cluster::bootstrap_response, identify_request,
                            compressed_chunk, shard_hello, identity_challenge, cluster::receipt>;
 
-using frame_length = std::uint32_t;
-/// The receipt between shards; see `shard_hello`.
-inline constexpr std::string_view empty_frame{"\0\0\0\0", sizeof(frame_length)};
 /// Large enough for a log entry with the largest command.
 inline constexpr std::size_t max_frame_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_frame_bytes = 4 << 10;
-inline constexpr std::size_t frame_buffer_bytes = 256 << 10;
 
 /// These two limits bound the memory and time that a peer can make a receiver spend, for each frame and for
 /// each byte sent. The sender pads data that compresses better.
@@ -163,15 +160,6 @@ inline constexpr std::size_t max_compression_ratio = 16;
 std::optional<compressed_chunk> compress_chunk(const snapshot_chunk& chunk);
 /// Returns nullopt if the data is corrupt or exceeds a limit. The limits are checked before any allocation.
 std::optional<snapshot_chunk> decompress_chunk(compressed_chunk compressed);
-
-template <class Payload>
-void append_with_length(std::string& out, const Payload& payload) {
-  const auto begin = out.size();
-  out.append(sizeof(frame_length), '\0');
-  encoding::write(out, payload);
-  const auto bytes = static_cast<frame_length>(out.size() - begin - sizeof(frame_length));
-  std::memcpy(out.data() + begin, &bytes, sizeof bytes);
-}
 
 /// Encodes a frame with its length. A snapshot chunk becomes a `compressed_chunk` if that is smaller.
 void append_frame(std::string& out, const frame& message);

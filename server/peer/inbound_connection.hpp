@@ -9,7 +9,7 @@
 
 namespace troupe::peer {
 
-class tcp_transport::inbound_connection : public framed_connection<inbound_connection> {
+class tcp_transport::inbound_connection : public net::framed_connection<inbound_connection> {
  public:
   inbound_connection(tcp_transport& transport, std::unique_ptr<net::stream> peer)
       : framed_connection(std::move(peer)), transport_(transport), deadline_timer_(transport.io_) {}
@@ -53,7 +53,8 @@ class tcp_transport::inbound_connection : public framed_connection<inbound_conne
     const bool was_authenticated = !is_unauthenticated();
     std::uint64_t messages = 0;
     for (; !is_closed_ && !check_; ++messages) {
-      auto message = frames_.next(is_unauthenticated() ? max_handshake_frame_bytes : max_frame_bytes);
+      auto message =
+          frames_.next(is_unauthenticated() ? max_handshake_frame_bytes : max_frame_bytes, decode_frame);
       if (!message)
         break;
       std::visit(

@@ -1,10 +1,10 @@
 #pragma once
 // The connection on which this node sends to a peer. It reconnects by itself.
 
+#include "actors/net/framed_connection.hpp"
 #include "actors/runtime/asio.hpp"
-#include "server/cluster/connection_monitor.hpp"
+#include "protocol/cluster/connection_monitor.hpp"
 #include "server/peer/connector.hpp"
-#include "server/peer/framed_connection.hpp"
 #include "server/peer/identity_check.hpp"
 #include "server/peer/tcp_transport.hpp"
 
@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 inline constexpr std::size_t max_send_queue_bytes = 64 << 20;
 inline constexpr std::size_t large_frame_bytes = 64 << 10;
 
-class tcp_transport::outbound_connection final : public framed_connection<outbound_connection>,
+class tcp_transport::outbound_connection final : public net::framed_connection<outbound_connection>,
                                                  private connector::owner {
  public:
   /// @param to  `no_replica` for a contact, where any member may answer
@@ -198,7 +198,7 @@ class tcp_transport::outbound_connection final : public framed_connection<outbou
   bool on_read(boost::system::error_code error, std::size_t) {
     if (is_closed_)
       return false;
-    while (const auto response = frames_.next(max_handshake_frame_bytes))
+    while (const auto response = frames_.next(max_handshake_frame_bytes, decode_frame))
       if (const auto* const echoed = std::get_if<echo>(&*response))
         on_echo(*echoed);
       else if (const auto* const receipt = std::get_if<cluster::receipt>(&*response))

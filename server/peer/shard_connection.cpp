@@ -8,7 +8,7 @@ namespace troupe::peer {
 namespace {
 
 /// A leader has connections to hundreds of nodes, and most carry only statuses.
-constexpr framing_options shard_framing{.read_buffer_bytes = 32 << 10, .write_buffer_bytes = 0};
+constexpr net::framing_options shard_framing{.read_buffer_bytes = 32 << 10, .write_buffer_bytes = 0};
 
 } // namespace
 
@@ -61,7 +61,7 @@ bool shard_connection::on_read(boost::system::error_code error, std::size_t) {
   std::vector<cluster::link_event> messages;
   while (auto message = next_message())
     messages.emplace_back(cluster::from_shard{remote_.contact, std::move(*message)});
-  if (!messages.empty() || frames_.unread_bytes() >= empty_frame.size()) // more than receipts
+  if (!messages.empty() || frames_.unread_bytes() >= cluster::empty_frame.size()) // more than receipts
     was_used_ = owes_receipt_ = true;
   if (!messages.empty()) {
     if (phase_ == phase::starting)
@@ -108,7 +108,7 @@ void shard_connection::watch_for_silence(duration timeout) {
       return end("it is open, but nothing comes back");
     }
     if (!is_writing() && std::exchange(owes_receipt_, false)) {
-      send_queue_ += empty_frame;
+      send_queue_ += cluster::empty_frame;
       flush();
     }
     watch_for_silence(timeout);

@@ -1,14 +1,15 @@
 #pragma once
 
-#include "server/cluster/connection_monitor.hpp"
-#include "server/peer/framed_connection.hpp"
+#include "actors/net/framed_connection.hpp"
+#include "protocol/cluster/connection_monitor.hpp"
+#include "server/peer/frames.hpp"
 
 #include <boost/asio/steady_timer.hpp>
 
 namespace troupe::peer {
 
 /// A connection to a node of another shard, after the handshake. Both ends send on it.
-class shard_connection : public framed_connection<shard_connection> {
+class shard_connection : public net::framed_connection<shard_connection> {
  public:
   /// Called from the io_context, but not after `close`.
   class owner {

@@ -106,7 +106,8 @@ void shard_link::send(const cluster::to_shard& envelope) {
       known.address = to.address;
   std::string bytes;
   append_shard_frame(bytes, envelope.message);
-  if (bytes.size() - sizeof(frame_length) > max_frame_bytes) // the receiver would close the connection
+  if (bytes.size() - sizeof(cluster::frame_length) >
+      max_frame_bytes) // the receiver would close the connection
     return log_rarely(fmt::format("dropped a message for {}: it is too large", describe(to)));
   const auto found = std::ranges::find_if(
       connections_, [&](const auto& open) { return open->can_send() && leads_to(open->remote(), to); });

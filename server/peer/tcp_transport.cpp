@@ -1,6 +1,6 @@
 #include "server/peer/tcp_transport.hpp"
 
-#include "server/net/descriptors.hpp"
+#include "actors/net/descriptors.hpp"
 #include "server/peer/inbound_connection.hpp"
 #include "server/peer/outbound_connection.hpp"
 #include "server/peer/shard_link.hpp"
@@ -24,7 +24,7 @@ cluster::incarnation_id random_incarnation() {
 } // namespace
 
 tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
-                             resolver::lookup_function lookup)
+                             net::resolver::lookup_function lookup)
     : io_(io), incarnation_(random_incarnation()), started_at_(steady_now()), tls_(tls),
       callbacks_(std::move(handlers)), resolver_(io, std::move(lookup)), seed_timer_(io) {}
 
@@ -362,10 +362,10 @@ introduction tcp_transport::make_introduction() const { return {make_hello(), {i
 
 duration tcp_transport::uptime() const { return steady_now() - started_at_; }
 
-std::shared_ptr<peer_exchange> tcp_transport::make_exchange(dialer::target peer,
+std::shared_ptr<peer_exchange> tcp_transport::make_exchange(net::dialer::target peer,
                                                             std::chrono::seconds timeout) {
-  return std::make_shared<peer_exchange>(io_, resolver_, std::make_shared<dialer>(io_, tls_, std::move(peer)),
-                                         timeout);
+  return std::make_shared<peer_exchange>(io_, resolver_,
+                                         std::make_shared<net::dialer>(io_, tls_, std::move(peer)), timeout);
 }
 
 std::map<replica_id, cluster::traffic_stats> tcp_transport::traffic() const {

@@ -2,16 +2,16 @@
 // The TCP transport between nodes. Each node has an outbound connection to every peer for sending, and an
 // inbound connection from every peer for receiving.
 
+#include "actors/net/dialer.hpp"
+#include "actors/net/listener.hpp"
+#include "actors/net/log_limiter.hpp"
+#include "actors/net/pending_handshakes.hpp"
 #include "actors/runtime/asio.hpp"
 #include "server/cluster/cluster_link.hpp"
 #include "server/cluster/identity_guard.hpp"
 #include "server/cluster/rejoin.hpp"
 #include "server/cluster/status_report.hpp"
-#include "server/net/listener.hpp"
-#include "server/net/log_limiter.hpp"
-#include "server/net/pending_handshakes.hpp"
 #include "server/peer/address_overrides.hpp"
-#include "server/peer/dialer.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -67,7 +67,7 @@ class tcp_transport : public cluster::cluster_link {
 
   /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
   tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
-                resolver::lookup_function lookup = resolver::system_lookup);
+                net::resolver::lookup_function lookup = net::resolver::system_lookup);
   ~tcp_transport() override;
 
   /// @throws boost::system::system_error if the address cannot be bound
@@ -122,7 +122,7 @@ class tcp_transport : public cluster::cluster_link {
   cluster::incarnation_id incarnation() const { return incarnation_; }
   /// Prepares a single request to a peer port. It must finish or be cancelled before the transport ends.
   /// @param timeout  the default outlasts the receiver's attempt to connect back
-  std::shared_ptr<peer_exchange> make_exchange(dialer::target peer,
+  std::shared_ptr<peer_exchange> make_exchange(net::dialer::target peer,
                                                std::chrono::seconds timeout = std::chrono::seconds(15));
   asio::io_context& io() { return io_; }
 
@@ -177,7 +177,7 @@ class tcp_transport : public cluster::cluster_link {
   std::vector<std::unique_ptr<net::listener>> listeners_;
   std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address
   std::vector<std::shared_ptr<outbound_connection>> seed_connections_;
-  resolver resolver_;
+  net::resolver resolver_;
   asio::steady_timer seed_timer_;
   std::map<replica_id, std::shared_ptr<inbound_connection>> inbound_;
   std::map<replica_id, std::weak_ptr<inbound_connection>> rejoining_; ///< awaiting `respond_to_rejoin`

@@ -2,7 +2,7 @@
 // The server configuration. A member that is a cluster-wide parameter is a copy of the replicated value,
 // which the router reports in log order; see `settings_changed`.
 
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 #include "server/cluster/setting.hpp"
 #include "server/resp/certificate_policy.hpp"
 #include "server/resp/limits.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // What the parts of the router share.
 
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 #include "server/replication/context.hpp"
 #include "server/resp/running_script.hpp"
 #include "server/router/clients/response_builder.hpp"

@@ -17,7 +17,7 @@ class server_process final : public node_process {
   server_process(server_cluster& cluster, virtual_node& node);
   ~server_process() override;
 
-  actors::node* actors() override { return server_ ? &*server_ : nullptr; }
+  actors::actor_group* actors() override { return server_ ? &*server_ : nullptr; }
   std::uint64_t checksum() const override;
   void read_queued_input() override;
   void on_idle() override;

@@ -19,7 +19,7 @@ std::string_view type_of(const peer::frame& message) {
 
 /// Returns nullopt for a frame that a real connection would reject.
 std::optional<peer::frame> decode(std::string_view bytes, std::string& error) {
-  return peer::decode_frame(bytes.substr(sizeof(peer::frame_length)), error);
+  return peer::decode_frame(bytes.substr(sizeof(cluster::frame_length)), error);
 }
 
 bool is_removed_notice(const peer::frame& message) {

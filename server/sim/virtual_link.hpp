@@ -4,8 +4,8 @@
 // Each link does ask its `identity_guard`s; see member_copies.hpp. It also drives a `connection_monitor` for
 // each peer, as the real transport does.
 
+#include "protocol/cluster/connection_monitor.hpp"
 #include "server/cluster/cluster_link.hpp"
-#include "server/cluster/connection_monitor.hpp"
 #include "server/cluster/identity_guard.hpp"
 #include "server/sim/send_queue.hpp"
 #include "server/sim/site.hpp"

@@ -324,7 +324,7 @@ class virtual_cluster {
   const virtual_node& find(replica_id id, call_name call = {}) const;
   virtual_node& find(replica_id id, call_name call = {});
   /// Returns the node's actors, if it is running.
-  actors::node& running_node(replica_id id, call_name call = {}) const;
+  actors::actor_group& running_node(replica_id id, call_name call = {}) const;
   /// Returns the node, if the caller may start, stop or suspend actors.
   virtual_node& controlled_node(replica_id id, call_name call = {});
   /// The same, if the node is also down.

@@ -14,7 +14,7 @@ virtual_node& virtual_cluster::find(replica_id id, call_name call) {
   return nodes_[id.value];
 }
 
-actors::node& virtual_cluster::running_node(replica_id id, call_name call) const {
+actors::actor_group& virtual_cluster::running_node(replica_id id, call_name call) const {
   const auto& node = find(id, call);
   if (!node.actors())
     throw_usage_error(

@@ -2,7 +2,7 @@
 // One simulated machine of a virtual_cluster, and the interface to the program that runs on it.
 
 #include "actors/disk/memory_storage.hpp"
-#include "actors/runtime/node.hpp"
+#include "actors/runtime/actor_group.hpp"
 #include "testkit/cluster/fiber.hpp"
 #include "testkit/cluster/virtual_clock.hpp"
 #include "testkit/cluster/virtual_disk.hpp"
@@ -28,7 +28,7 @@ class node_process {
  public:
   virtual ~node_process() = default;
   /// Null while the process runs without Raft, as a server does until it has joined its cluster.
-  virtual actors::node* actors() = 0;
+  virtual actors::actor_group* actors() = 0;
   /// Hashes the applied state. Precondition: `actors` is not null.
   virtual std::uint64_t checksum() const = 0;
   /// Handles the input that arrived while the process was paused or stalled.
@@ -77,7 +77,7 @@ struct virtual_node {
   std::unique_ptr<fiber> busy_router;
 
   /// Null if the node is down, is being started, or runs without Raft.
-  actors::node* actors() const { return process ? process->actors() : nullptr; }
+  actors::actor_group* actors() const { return process ? process->actors() : nullptr; }
   bool is_suspended(node_thread thread) const { return paused || stalled.contains(thread); }
 };
 

@@ -1,8 +1,8 @@
 #include "app/sim/reports/failure_report.hpp"
 
+#include "actors/trace/real_clock.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/summary.hpp"
-#include "app/trace_clock.hpp"
 #include "app/version.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/check/trace/explanation.hpp"
@@ -238,7 +238,7 @@ trace::header header_for(const run_plan& plan, instant start, std::string comman
                              .replica = "",
                              .replicas = plan.scenario->replicas,
                              .start_time = start};
-  return plan.mode == run_mode::real ? app::with_clock(header) : header;
+  return plan.mode == run_mode::real ? trace::with_clock(header) : header;
 }
 
 std::filesystem::path failure_directory() {

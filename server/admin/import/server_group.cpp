@@ -1,7 +1,7 @@
 #include "server/admin/import/server_group.hpp"
 
+#include "protocol/cluster/host_port.hpp"
 #include "server/admin/import/progress.hpp"
-#include "server/cluster/host_port.hpp"
 #include "server/store/text/ascii.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "server/app/monitoring/recording.hpp"
 
-#include "app/trace_clock.hpp"
+#include "actors/trace/real_clock.hpp"
 
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
@@ -51,7 +51,7 @@ void recording::start(duration length, trace::header header, const member_names&
     return on_done("", std::move(error));
   on_done_ = std::move(on_done);
   header.start_time = now();
-  header_ = with_clock(std::move(header));
+  header_ = trace::with_clock(std::move(header));
   path_ = fmt::format("{}/{}", directory_, file_name);
   buffer_ = std::make_unique<trace::memory_sink>(max_trace_bytes, [this] { recorder_.pause(); });
   recorder_.begin(*buffer_, header_.replica, header_.start_time);

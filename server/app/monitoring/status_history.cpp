@@ -1,6 +1,6 @@
 #include "server/app/monitoring/status_history.hpp"
 
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
 #include "server/resp/server_state.hpp"

@@ -204,7 +204,7 @@ void add_row(CLI::App& app, const std::string& group, const option_row& row) {
 
 /// The values of options that need more work before they fit into `server_arguments`.
 struct raw_options {
-  common::tls_files tls;
+  net::tls_files tls;
   std::string peer_certificates;
 };
 
@@ -471,7 +471,7 @@ void complete_arguments(const CLI::App& app, server_arguments& args, const raw_o
   if (args.tls && args.clients.certificates.auth_clients == auth_mode::no)
     args.tls->ca.clear(); // without a CA, the listeners ask for no certificate
   if (!raw.peer_certificates.empty())
-    args.peer_tls = common::certificate_files(raw.peer_certificates, args.clients.name);
+    args.peer_tls = net::certificate_files(raw.peer_certificates, args.clients.name);
 }
 
 } // namespace

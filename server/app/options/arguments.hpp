@@ -1,11 +1,11 @@
 #pragma once
 #include "actors/disk/retention.hpp"
 #include "actors/disk/storage.hpp"
+#include "actors/net/tls_files.hpp"
 #include "actors/runtime/host.hpp"
 #include "app/command_line.hpp"
-#include "server/cluster/bootstrap_messages.hpp"
+#include "protocol/cluster/bootstrap_messages.hpp"
 #include "server/common/logging.hpp"
-#include "server/common/tls_files.hpp"
 #include "server/resp/settings.hpp"
 #include "server/router/server_timeouts.hpp"
 
@@ -25,8 +25,8 @@ struct server_arguments {
   resp::settings clients;
   router::server_timeouts timeouts;
   std::vector<std::string> bind; ///< addresses to listen on
-  std::optional<common::tls_files> tls;
-  std::optional<common::tls_files> peer_tls;
+  std::optional<net::tls_files> tls;
+  std::optional<net::tls_files> peer_tls;
   std::optional<std::uint16_t> peer_port; ///< default: the client port + 10000
   std::optional<std::uint16_t> sentinel_port;
   std::optional<std::uint16_t> http_port;

@@ -1,8 +1,8 @@
 #include "server/app/process/listeners.hpp"
 
+#include "actors/net/descriptors.hpp"
 #include "app/command_line.hpp"
 #include "server/app/options/addresses.hpp"
-#include "server/net/descriptors.hpp"
 
 #include <fmt/format.h>
 #include <sys/resource.h>

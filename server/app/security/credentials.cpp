@@ -1,7 +1,8 @@
 #include "server/app/security/credentials.hpp"
 
+#include "actors/net/stream.hpp"
+#include "actors/net/tls.hpp"
 #include "server/common/passwords.hpp"
-#include "server/net/stream.hpp"
 
 #include <arpa/inet.h>
 #include <fmt/chrono.h>
@@ -31,15 +32,9 @@ validity_period validity_of(const X509* certificate) {
   return {seconds(X509_get0_notBefore(certificate)), seconds(X509_get0_notAfter(certificate))};
 }
 
-STACK_OF(X509) * intermediates_of(SSL_CTX* tls) {
-  STACK_OF(X509)* chain = nullptr;
-  SSL_CTX_ctrl(tls, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain);
-  return chain;
-}
-
 std::vector<validity_period> chain_validity(SSL_CTX* tls) {
   std::vector periods{validity_of(SSL_CTX_get0_certificate(tls))};
-  const auto* const chain = intermediates_of(tls);
+  const auto* const chain = net::intermediates_of(tls);
   for (int n = 0; n < sk_X509_num(chain); ++n)
     periods.push_back(validity_of(sk_X509_value(chain, n)));
   return periods;
@@ -94,7 +89,7 @@ certificate_summary summarize(asio::ssl::context& tls) {
 }
 
 /// Throws usage_error unless the certificate, and at least one CA if there are any, are valid now.
-void check_validity(asio::ssl::context& tls, const common::tls_files& files) {
+void check_validity(asio::ssl::context& tls, const net::tls_files& files) {
   const std::int64_t now = std::time(nullptr);
   for (const auto& [begin, end] : chain_validity(tls.native_handle())) {
     if (end < now)
@@ -110,34 +105,23 @@ void check_validity(asio::ssl::context& tls, const common::tls_files& files) {
 
 /// Throws usage_error unless the certificate's key usages allow it for one end of a connection.
 /// @param purpose  X509_PURPOSE_SSL_SERVER or X509_PURPOSE_SSL_CLIENT
-void check_purpose(asio::ssl::context& tls, const common::tls_files& files, int purpose) {
+void check_purpose(asio::ssl::context& tls, const net::tls_files& files, int purpose) {
   if (X509_check_purpose(SSL_CTX_get0_certificate(tls.native_handle()), purpose, 0) != 1)
     throw usage_error(fmt::format("{}: unsuitable certificate purpose: its key usages do not allow {}",
                                   files.certificate,
                                   purpose == X509_PURPOSE_SSL_SERVER ? "serverAuth" : "clientAuth"));
 }
 
-/// Verifies the context's certificate against its own CAs. Returns X509_V_OK or one of X509_V_ERR_*.
-int verify_own_certificate(SSL_CTX* tls, int purpose, std::time_t at) {
-  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verifier(X509_STORE_CTX_new(),
-                                                                                 X509_STORE_CTX_free);
-  X509_STORE_CTX_init(verifier.get(), SSL_CTX_get_cert_store(tls), SSL_CTX_get0_certificate(tls),
-                      intermediates_of(tls));
-  X509_STORE_CTX_set_purpose(verifier.get(), purpose);
-  X509_STORE_CTX_set_time(verifier.get(), 0, at);
-  return X509_verify_cert(verifier.get()) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(verifier.get());
-}
-
 /// Throws usage_error unless a peer with the same CAs accepts the certificate at that time, on both ends of a
 /// connection. Like that peer, it ignores expired certificates that the chain does not need.
-void check_peer_certificate(asio::ssl::context& tls, const common::tls_files& files,
+void check_peer_certificate(asio::ssl::context& tls, const net::tls_files& files,
                             const std::string& node_name, std::time_t at) {
   if (const auto name = summarize(tls).common_name; name != node_name)
     throw usage_error(
         fmt::format("{}: issued to \"{}\", but this node is \"{}\"", files.certificate, name, node_name));
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
     check_purpose(tls, files, purpose);
-    const int result = verify_own_certificate(tls.native_handle(), purpose, at);
+    const int result = net::verify_own_certificate(tls.native_handle(), purpose, at);
     if (result == X509_V_ERR_CERT_HAS_EXPIRED || result == X509_V_ERR_CERT_NOT_YET_VALID)
       check_validity(tls, files); // names the file and the date
     if (result != X509_V_OK)
@@ -148,7 +132,7 @@ void check_peer_certificate(asio::ssl::context& tls, const common::tls_files& fi
 
 /// Like `check_peer_certificate`, but only warns of a certificate that is about to become valid, because the
 /// clock of its issuer may be a little ahead.
-void check_initial_peer_certificate(asio::ssl::context& tls, const common::tls_files& files,
+void check_initial_peer_certificate(asio::ssl::context& tls, const net::tls_files& files,
                                     const std::string& node_name, const actors::host& host) {
   constexpr std::int64_t max_early_seconds = 300;
   const std::int64_t now = std::time(nullptr);
@@ -161,7 +145,7 @@ void check_initial_peer_certificate(asio::ssl::context& tls, const common::tls_f
 }
 
 /// Throws usage_error if clients that verify the certificate would refuse it, whichever CAs they trust.
-void check_client_port_certificate(asio::ssl::context& tls, const common::tls_files& files) {
+void check_client_port_certificate(asio::ssl::context& tls, const net::tls_files& files) {
   check_validity(tls, files);
   check_purpose(tls, files, X509_PURPOSE_SSL_SERVER);
 }
@@ -284,7 +268,7 @@ void credentials::reload(file_group& group) {
   }
 }
 
-void credentials::reload_client_tls(const common::tls_files& files) {
+void credentials::reload_client_tls(const net::tls_files& files) {
   auto context = common::client_listener_tls(files).value();
   check_client_port_certificate(context, files);
   auto summary = summarize(context);
@@ -300,7 +284,7 @@ void credentials::reload_client_tls(const common::tls_files& files) {
   net::replace_tls_context(*client_.context, std::move(context));
 }
 
-void credentials::reload_peer_tls(const common::tls_files& files, const std::string& node_name) {
+void credentials::reload_peer_tls(const net::tls_files& files, const std::string& node_name) {
   auto context = common::peer_tls_context(files).value();
   check_peer_certificate(context, files, node_name, std::time(nullptr));
   peer_.summary = summarize(context);

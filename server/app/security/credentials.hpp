@@ -68,8 +68,8 @@ class credentials {
 
   void add_group(std::string description, std::vector<std::string> paths, std::function<void()> load);
   void reload(file_group& group);
-  void reload_client_tls(const common::tls_files& files);
-  void reload_peer_tls(const common::tls_files& files, const std::string& node_name);
+  void reload_client_tls(const net::tls_files& files);
+  void reload_peer_tls(const net::tls_files& files, const std::string& node_name);
   void reload_password(const std::string& path);
 
   const actors::host& host_;

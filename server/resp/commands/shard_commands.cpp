@@ -1,6 +1,6 @@
 // The CLUSTER subcommands that set shards up and move slots. The router carries them out.
 
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 #include "server/cluster/shards/shard_validation.hpp"
 #include "server/resp/dispatch/pending_requests.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"

@@ -1,6 +1,6 @@
 #include "server/resp/monitoring/info.hpp"
 
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 #include "server/resp/limits.hpp"
 #include "server/resp/monitoring/problems.hpp"
 #include "server/resp/monitoring/readiness.hpp"

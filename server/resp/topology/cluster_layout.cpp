@@ -1,6 +1,6 @@
 #include "server/resp/topology/cluster_layout.hpp"
 
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 
 #include <algorithm>
 

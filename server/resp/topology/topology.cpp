@@ -1,6 +1,6 @@
 #include "server/resp/topology/topology.hpp"
 
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 
 #include <fmt/format.h>
 

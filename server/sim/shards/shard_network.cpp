@@ -14,7 +14,7 @@ constexpr std::uint64_t shard_replay_rng_stream = 402;
 
 /// Returns nullopt for a frame that a real connection would reject.
 std::optional<cluster::shard_message> decode_packet(std::string_view bytes, std::string& error) {
-  return peer::decode_shard_frame(bytes.substr(sizeof(peer::frame_length)), error);
+  return peer::decode_shard_frame(bytes.substr(sizeof(cluster::frame_length)), error);
 }
 
 std::string describe_status(const cluster::shard_status& status) {

@@ -4,7 +4,7 @@
 //
 // Two nodes share one connection. Each end has a send queue, and drives a `silence_detector`.
 
-#include "server/cluster/connection_monitor.hpp"
+#include "protocol/cluster/connection_monitor.hpp"
 #include "server/sim/send_queue.hpp"
 #include "server/sim/server_cluster.hpp"
 

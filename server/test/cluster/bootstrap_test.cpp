@@ -239,7 +239,8 @@ TEST_CASE("bootstrap: nodes with different lists found nothing, and name both li
 }
 
 TEST_CASE("bootstrap: no cluster is founded with a node that is older than 0.7.0") {
-  bootstrapper first({"0", list_of(2), latest_cluster_version}, {7}, 0);
+  bootstrapper first({"0", list_of(2), latest_cluster_version, first_member_id, founder_version_problem}, {7},
+                     0);
   const bootstrapper second({"1", list_of(2), oldest_cluster_version - 1}, {8}, 0);
   first.on_response(0, second.respond(first.request_for(0)));
   CHECK_FALSE(first.advance(true));

@@ -1,5 +1,5 @@
+#include "actors/net/stream.hpp"
 #include "actors/runtime/event_loop.hpp"
-#include "server/net/stream.hpp"
 #include "server/net/tcp_sockets.hpp"
 #include "server/test/net/test_certificates.hpp"
 

@@ -1,6 +1,6 @@
 // Dialing a name that has several addresses.
 
-#include "server/peer/dialer.hpp"
+#include "actors/net/dialer.hpp"
 
 #include <doctest/doctest.h>
 
@@ -16,11 +16,11 @@ struct three_addresses {
     full.listen(0);
     queued.connect(full.local_endpoint());
   }
-  std::shared_ptr<peer::dialer> dial(const std::vector<asio::ip::address>& addresses,
-                                     std::chrono::seconds timeout) {
-    peer::resolver names(io, [addresses](const std::string&) { return peer::resolver::result{addresses}; });
+  std::shared_ptr<net::dialer> dial(const std::vector<asio::ip::address>& addresses,
+                                    std::chrono::seconds timeout) {
+    net::resolver names(io, [addresses](const std::string&) { return net::resolver::result{addresses}; });
     auto dialer =
-        std::make_shared<peer::dialer>(io, nullptr, peer::dialer::target{{"name", port}, {}, timeout});
+        std::make_shared<net::dialer>(io, nullptr, net::dialer::target{{"name", port}, {}, timeout});
     dialer->start(names, [this](std::unique_ptr<net::stream> established, const std::string& error) {
       outcome = established ? established->socket().remote_endpoint().address().to_string() : error;
     });

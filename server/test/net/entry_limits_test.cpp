@@ -1,8 +1,9 @@
 // The largest write fits into an entry, and the largest entry into a record of the log and into a frame.
 
 #include "actors/disk/record.hpp"
+#include "actors/net/frame_reader.hpp"
 #include "server/cluster/shards/handover.hpp"
-#include "server/peer/frame_reader.hpp"
+#include "server/peer/frames.hpp"
 #include "server/resp/limits.hpp"
 #include "server/router/raft_options.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
@@ -54,11 +55,11 @@ TEST_CASE("format limits: the log reads a record of 64 MB, which exceeds every e
 TEST_CASE("format limits: a peer takes a frame of 64 MB, which exceeds every append, and no longer one") {
   const auto options = router::server_raft_options();
   CHECK(options.entry_size_limit() + 2 * options.max_append_bytes < peer::max_frame_bytes);
-  for (const peer::frame_length excess : {0U, 1U}) {
-    const peer::frame_length length = (64U << 20U) + excess;
-    peer::frame_reader reader;
+  for (const cluster::frame_length excess : {0U, 1U}) {
+    const cluster::frame_length length = (64U << 20U) + excess;
+    net::frame_reader reader;
     reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(&length, sizeof length)));
-    reader.next(peer::max_frame_bytes);
+    reader.next(peer::max_frame_bytes, peer::decode_frame);
     CHECK(reader.error().empty() == (excess == 0));
   }
 }
@@ -70,7 +71,8 @@ TEST_CASE("format limits: a chunk that is too large to decompress travels uncomp
     std::string bytes, error;
     peer::append_frame(bytes, peer::raft_frame{chunk});
     CHECK((bytes.size() < chunk.data.size()) == (excess == 0));
-    CHECK(peer::decode_frame(std::string_view(bytes).substr(sizeof(peer::frame_length)), error).has_value());
+    CHECK(
+        peer::decode_frame(std::string_view(bytes).substr(sizeof(cluster::frame_length)), error).has_value());
   }
 }
 

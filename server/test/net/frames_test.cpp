@@ -1,7 +1,8 @@
 // A cluster can run two releases during an upgrade, so the wire format must not change.
 
+#include "actors/net/frame_reader.hpp"
 #include "protocol/random_source.hpp"
-#include "server/peer/frame_reader.hpp"
+#include "server/peer/frames.hpp"
 
 #include <doctest/doctest.h>
 
@@ -26,13 +27,13 @@ std::string from_hex(std::string digits) {
   return bytes;
 }
 
-std::optional<peer::frame> receive(peer::frame_reader& reader, std::string_view bytes) {
+std::optional<peer::frame> receive(net::frame_reader& reader, std::string_view bytes) {
   reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(bytes)));
-  return reader.next(peer::max_frame_bytes);
+  return reader.next(peer::max_frame_bytes, peer::decode_frame);
 }
 
 std::string frame_error(std::string_view bytes) {
-  peer::frame_reader reader;
+  net::frame_reader reader;
   const bool is_decoded = receive(reader, bytes).has_value();
   CHECK(is_decoded == reader.error().empty());
   return reader.error();
@@ -68,12 +69,12 @@ std::string compressed_error(std::string data, std::size_t padded_bytes = 0) {
 } // namespace
 
 TEST_CASE("frames: empty frames are skipped, also if they arrive in pieces") {
-  peer::frame_reader reader;
+  net::frame_reader reader;
   int decoded = 0;
   for (const char byte : from_hex("00000000 00000000 01000000 0e 00000000")) {
     reader.commit(asio::buffer_copy(reader.prepare(), asio::buffer(&byte, 1)));
     reader.skip_empty_frames();
-    decoded += reader.next(peer::max_frame_bytes) ? 1 : 0;
+    decoded += reader.next(peer::max_frame_bytes, peer::decode_frame) ? 1 : 0;
   }
   CHECK(decoded == 1);
   CHECK(reader.error() == "");
@@ -184,7 +185,7 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
 
 TEST_CASE("frames: a frame that arrives byte by byte is decoded once complete") {
   const auto bytes = bytes_of(peer::rejection{"why"});
-  peer::frame_reader reader;
+  net::frame_reader reader;
   for (std::size_t n = 0; n < bytes.size(); ++n)
     CHECK(receive(reader, bytes.substr(n, 1)).has_value() == (n + 1 == bytes.size()));
   CHECK(reader.error().empty());
@@ -219,7 +220,7 @@ TEST_CASE("frames: a snapshot chunk arrives unchanged, and is compressed if that
     byte = static_cast<char>(rng.below(symbols));
   const auto bytes = bytes_of(peer::raft_frame{chunk_with(data)});
   CHECK(bytes.size() < max_bytes + max_header_bytes);
-  peer::frame_reader reader;
+  net::frame_reader reader;
   const auto decoded = receive(reader, bytes);
   REQUIRE(decoded);
   std::string expected, actual;

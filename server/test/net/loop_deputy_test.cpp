@@ -1,6 +1,6 @@
 // The thread that runs an event loop while the loop's own thread is blocked.
 
-#include "server/net/actor_thread.hpp"
+#include "actors/net/actor_thread.hpp"
 
 #include <boost/asio/post.hpp>
 #include <doctest/doctest.h>

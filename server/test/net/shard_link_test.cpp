@@ -1,6 +1,6 @@
 // Real transports of different shards on loopback addresses.
 
-#include "server/peer/frame_reader.hpp"
+#include "actors/net/frame_reader.hpp"
 #include "server/peer/frames.hpp"
 #include "server/peer/tcp_transport.hpp"
 #include "server/test/net/test_certificates.hpp"
@@ -88,7 +88,7 @@ struct raw_node {
       frames.commit(bytes);
       has_ended = error.failed();
       if (!reply)
-        reply = frames.next(peer::max_handshake_frame_bytes);
+        reply = frames.next(peer::max_handshake_frame_bytes, peer::decode_frame);
       while (const auto message =
                  reply ? frames.next(peer::max_frame_bytes, peer::decode_shard_frame) : std::nullopt)
         ids.push_back(number_of(*message));
@@ -98,7 +98,7 @@ struct raw_node {
   }
 
   asio::ip::tcp::socket socket;
-  peer::frame_reader frames;
+  net::frame_reader frames;
   std::optional<peer::frame> reply;
   id_list ids;
   bool has_ended = false;

@@ -23,7 +23,7 @@ replica_id id_of(std::size_t node) { return {static_cast<std::uint16_t>(node + 1
 
 /// Lookups run on threads that may outlive the test.
 struct name_server {
-  peer::resolver::result look_up(std::size_t asker, const std::string& name) {
+  net::resolver::result look_up(std::size_t asker, const std::string& name) {
     std::unique_lock lock(mutex);
     const int host = answers.at(asker).at(name);
     lock.unlock();

@@ -1,4 +1,5 @@
-#include "server/peer/frame_reader.hpp"
+#include "actors/net/frame_reader.hpp"
+#include "server/peer/frames.hpp"
 #include "server/peer/tcp_transport.hpp"
 
 #include <boost/asio/ssl/context.hpp>
@@ -41,7 +42,7 @@ struct transport_fixture {
   }
   peer::frame next_frame() {
     for (;;) {
-      if (auto frame = frames.next(peer::max_frame_bytes))
+      if (auto frame = frames.next(peer::max_frame_bytes, peer::decode_frame))
         return std::move(*frame);
       bool received = false;
       socket.async_read_some(frames.prepare(), [&](boost::system::error_code error, std::size_t bytes) {
@@ -56,7 +57,7 @@ struct transport_fixture {
   asio::io_context io;
   asio::ip::tcp::acceptor listener{io, {asio::ip::address_v4::loopback(), 0}};
   asio::ip::tcp::socket socket{io};
-  peer::frame_reader frames;
+  net::frame_reader frames;
   peer::tcp_transport transport{io, nullptr, {[](const auto&) {}, [](const std::string&) {}}};
 };
 
@@ -88,7 +89,7 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a node announces receipts, 
   const peer::frame data = peer::router_frame{cluster::removed_notice{std::string(20'000, 'x')}};
   send({peer::acceptance{{}, {true}}, data});
   CHECK(std::get<cluster::receipt>(next_frame()).bytes ==
-        sizeof(peer::frame_length) + encoding::encoded_size(data));
+        sizeof(cluster::frame_length) + encoding::encoded_size(data));
   send({peer::echo{}});
   CHECK(std::holds_alternative<peer::echo>(next_frame()));
 }
@@ -114,16 +115,16 @@ TEST_CASE("addresses: valid ones become canonical, and others are rejected") {
 
 TEST_CASE_FIXTURE(transport_fixture, "dialer: each attempt resolves the name again, and tries every result") {
   auto lookups = std::make_shared<std::atomic<int>>(0);
-  peer::resolver names(io, [lookups](const std::string&) {
-    peer::resolver::result found{{asio::ip::make_address("127.0.0.9")}};
+  net::resolver names(io, [lookups](const std::string&) {
+    net::resolver::result found{{asio::ip::make_address("127.0.0.9")}};
     if (++*lookups > 1)
       found.addresses.push_back(asio::ip::address_v4::loopback());
     return found;
   });
   for (const bool has_moved : {false, true}) {
     bool is_done = false;
-    std::make_shared<peer::dialer>(io, nullptr,
-                                   peer::dialer::target{{"beta", listener.local_endpoint().port()}})
+    std::make_shared<net::dialer>(io, nullptr,
+                                  net::dialer::target{{"beta", listener.local_endpoint().port()}})
         ->start(names, [&](std::unique_ptr<net::stream> established, const std::string& error) {
           CHECK((established != nullptr) == has_moved);
           CHECK(error.starts_with("127.0.0.9: ") != has_moved);
@@ -136,13 +137,13 @@ TEST_CASE_FIXTURE(transport_fixture, "dialer: each attempt resolves the name aga
 TEST_CASE_FIXTURE(transport_fixture,
                   "resolver: a lookup that hangs delays neither other names nor shutdown") {
   std::promise<void> release; // outlives the resolver
-  peer::resolver names(io, [released = release.get_future().share()](const std::string& host) {
+  net::resolver names(io, [released = release.get_future().share()](const std::string& host) {
     if (host == "dead")
       released.wait();
-    return peer::resolver::result{.error = host};
+    return net::resolver::result{.error = host};
   });
   bool is_done = false;
-  const auto on_done = std::make_shared<peer::resolver::handler>([&](const auto& found) {
+  const auto on_done = std::make_shared<net::resolver::handler>([&](const auto& found) {
     CHECK(found.error == "alive");
     is_done = true;
   });

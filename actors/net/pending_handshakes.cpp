@@ -1,4 +1,4 @@
-#include "server/net/pending_handshakes.hpp"
+#include "actors/net/pending_handshakes.hpp"
 
 #include <boost/asio/ssl/error.hpp>
 #include <fmt/format.h>

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe::peer {
+namespace troupe::net {
 
 /// Looks up host names, without a cache. A lookup cannot be cancelled, so each has a detached thread: one
 /// that hangs delays neither the others nor shutdown, as it would with Asio's own resolver.
@@ -50,4 +50,4 @@ class resolver {
   std::shared_ptr<gate> gate_;
 };
 
-} // namespace troupe::peer
+} // namespace troupe::net

@@ -2,7 +2,7 @@
 
 #include <string>
 
-namespace troupe::common {
+namespace troupe::net {
 
 struct tls_files {
   std::string certificate;
@@ -16,4 +16,4 @@ inline tls_files certificate_files(const std::string& directory, const std::stri
   return {stem + ".pem", stem + ".key", directory + "/ca.pem"};
 }
 
-} // namespace troupe::common
+} // namespace troupe::net

@@ -1,4 +1,4 @@
-#include "server/net/connection_race.hpp"
+#include "actors/net/connection_race.hpp"
 
 namespace troupe::net {
 

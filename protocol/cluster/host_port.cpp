@@ -1,4 +1,4 @@
-#include "server/cluster/host_port.hpp"
+#include "protocol/cluster/host_port.hpp"
 
 #include <arpa/inet.h> // only for conversions of text
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
-#include "server/net/listener.hpp"
+#include "actors/net/listener.hpp"
 
-#include "server/net/paced_executor.hpp"
+#include "actors/net/paced_executor.hpp"
 
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/v6_only.hpp>

@@ -1,13 +1,13 @@
 #pragma once
 
-#include "server/cluster/host_port.hpp"
-#include "server/net/connection_race.hpp"
-#include "server/net/stream.hpp"
-#include "server/peer/resolver.hpp"
+#include "actors/net/connection_race.hpp"
+#include "actors/net/resolver.hpp"
+#include "actors/net/stream.hpp"
+#include "protocol/cluster/host_port.hpp"
 
 #include <boost/asio/steady_timer.hpp>
 
-namespace troupe::peer {
+namespace troupe::net {
 
 /// One attempt to connect to a peer port. It resolves the host, and tries its addresses until one
 /// completes the handshake.
@@ -22,7 +22,7 @@ class dialer : public std::enable_shared_from_this<dialer> {
     std::function<void(const std::string& name, const std::string& endpoint)> on_other_member{};
   };
   /// Receives the stream, or null and a description of the failure.
-  using handler = std::function<void(std::unique_ptr<net::stream>, const std::string& error)>;
+  using handler = std::function<void(std::unique_ptr<stream>, const std::string& error)>;
 
   /// @param tls  null for plaintext, which is restricted to loopback
   dialer(asio::io_context& io, asio::ssl::context* tls, target peer)
@@ -41,12 +41,12 @@ class dialer : public std::enable_shared_from_this<dialer> {
  private:
   void on_resolved(const resolver::result& found);
   void connect_next();
-  void on_connected(net::connection_race::result outcome);
+  void on_connected(connection_race::result outcome);
   void handshake(asio::ip::tcp::socket socket);
-  void check_name(std::unique_ptr<net::stream> established);
+  void check_name(std::unique_ptr<stream> established);
   void rule_out(const asio::ip::tcp::endpoint& tried, const std::string& reason);
   void on_failure(const std::string& reason);
-  void finish(std::unique_ptr<net::stream> established, const std::string& error);
+  void finish(std::unique_ptr<stream> established, const std::string& error);
 
   asio::io_context& io_;
   asio::ssl::context* tls_;
@@ -55,7 +55,7 @@ class dialer : public std::enable_shared_from_this<dialer> {
   std::shared_ptr<resolver::handler> on_resolved_; ///< null unless a lookup is awaited
   std::vector<asio::ip::tcp::endpoint> endpoints_; ///< those that have not failed
   asio::ip::tcp::endpoint reached_;
-  std::weak_ptr<net::connection_race> race_;
+  std::weak_ptr<connection_race> race_;
   std::string errors_;
   bool is_handshaking_ = false;
   bool met_silence_ = false;
@@ -63,4 +63,4 @@ class dialer : public std::enable_shared_from_this<dialer> {
   asio::steady_timer timer_;
 };
 
-} // namespace troupe::peer
+} // namespace troupe::net

@@ -1,4 +1,4 @@
-#include "server/cluster/connection_monitor.hpp"
+#include "protocol/cluster/connection_monitor.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "server/net/paced_executor.hpp"
+#include "actors/net/paced_executor.hpp"
 
 #include <boost/asio/execution.hpp>
 #include <boost/asio/execution_context.hpp>

@@ -1,4 +1,4 @@
-#include "server/peer/resolver.hpp"
+#include "actors/net/resolver.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
@@ -8,7 +8,7 @@
 #include <thread>
 #include <utility>
 
-namespace troupe::peer {
+namespace troupe::net {
 
 /// Tells the threads of the lookups whether the resolver still exists.
 struct resolver::gate {
@@ -80,4 +80,4 @@ void resolver::post(result outcome, std::weak_ptr<handler> on_done) {
   });
 }
 
-} // namespace troupe::peer
+} // namespace troupe::net

@@ -1,8 +1,8 @@
 #pragma once
 // Inbound connections whose TLS handshake is in progress.
 
-#include "server/net/log_limiter.hpp"
-#include "server/net/stream.hpp"
+#include "actors/net/log_limiter.hpp"
+#include "actors/net/stream.hpp"
 
 #include <cstdint>
 #include <functional>

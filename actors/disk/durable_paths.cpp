@@ -1,4 +1,4 @@
-#include "server/disk/durable_paths.hpp"
+#include "actors/disk/durable_paths.hpp"
 
 #include "actors/disk/recover.hpp"
 

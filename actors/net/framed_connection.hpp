@@ -1,10 +1,10 @@
 #pragma once
 // The reading and writing that all connections between nodes share.
 
-#include "server/net/stream.hpp"
-#include "server/peer/frame_reader.hpp"
+#include "actors/net/frame_reader.hpp"
+#include "actors/net/stream.hpp"
 
-namespace troupe::peer {
+namespace troupe::net {
 
 struct framing_options {
   std::size_t read_buffer_bytes = frame_buffer_bytes;  ///< while no larger frame is being read
@@ -56,14 +56,14 @@ class framed_connection : public std::enable_shared_from_this<Derived> {
     stream_->socket().close(ignored);
   }
 
-  std::unique_ptr<net::stream> stream_;
+  std::unique_ptr<stream> stream_;
   frame_reader frames_;
   std::string send_queue_; ///< encoded frames
 
  private:
   friend Derived;
 
-  explicit framed_connection(std::unique_ptr<net::stream> established = nullptr, framing_options options = {})
+  explicit framed_connection(std::unique_ptr<stream> established = nullptr, framing_options options = {})
       : stream_(std::move(established)), frames_(options.read_buffer_bytes), options_(options) {}
 
   void end_write(boost::system::error_code error) {
@@ -78,4 +78,4 @@ class framed_connection : public std::enable_shared_from_this<Derived> {
   std::string write_buffer_; ///< empty unless a write is in progress
 };
 
-} // namespace troupe::peer
+} // namespace troupe::net

@@ -1,13 +1,17 @@
 #pragma once
 
 #include "actors/runtime/asio.hpp"
-#include "server/peer/frames.hpp"
+#include "protocol/cluster/framing.hpp"
 
 #include <boost/asio/buffer.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
-namespace troupe::peer {
+namespace troupe::net {
+
+inline constexpr std::size_t frame_buffer_bytes = 256 << 10;
 
 /// Splits a byte stream into frames. Read into `prepare()`, call `commit`, then call `next` repeatedly.
 class frame_reader {
@@ -28,15 +32,14 @@ class frame_reader {
   void commit(std::size_t bytes) { end_ += bytes; }
 
   /// Returns nullopt if the next frame is incomplete or invalid. If it is invalid, `error` is set.
-  std::optional<frame> next(std::size_t max_bytes) { return next(max_bytes, decode_frame); }
-  /// The same for another kind of frame.
+  /// @param decode  gets the frame without its length, and sets the error
   template <class Frame>
   std::optional<Frame> next(std::size_t max_bytes,
                             std::optional<Frame> (&decode)(std::string_view, std::string&)) {
-    frame_length bytes = 0;
+    cluster::frame_length bytes = 0;
     if (end_ - begin_ >= sizeof bytes)
       std::memcpy(&bytes, buffer_.data() + begin_, sizeof bytes);
-    constexpr frame_length tls_record_prefix = 0x0316; // TLS handshake record, major version 3
+    constexpr cluster::frame_length tls_record_prefix = 0x0316; // TLS handshake record, major version 3
     if ((bytes & 0xFFFF) == tls_record_prefix && bytes > max_bytes)
       return fail("the peer uses TLS, but this node was started without --peer-certs");
     if (bytes > max_bytes)
@@ -53,9 +56,9 @@ class frame_reader {
   }
   /// Takes any frames without content that come next.
   void skip_empty_frames() {
-    while (unread_bytes() >= empty_frame.size() &&
-           std::string_view(buffer_).substr(begin_).starts_with(empty_frame))
-      begin_ += empty_frame.size();
+    while (unread_bytes() >= cluster::empty_frame.size() &&
+           std::string_view(buffer_).substr(begin_).starts_with(cluster::empty_frame))
+      begin_ += cluster::empty_frame.size();
   }
   /// Once `next` has returned nullopt, these bytes belong to an incomplete frame.
   std::size_t unread_bytes() const { return end_ - begin_; }
@@ -84,4 +87,4 @@ class frame_reader {
   std::string error_;
 };
 
-} // namespace troupe::peer
+} // namespace troupe::net

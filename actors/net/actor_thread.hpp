@@ -1,7 +1,7 @@
 #pragma once
 
+#include "actors/net/loop_deputy.hpp"
 #include "actors/runtime/event_loop.hpp"
-#include "server/net/loop_deputy.hpp"
 
 #include <latch>
 #include <thread>

@@ -1,6 +1,5 @@
 #pragma once
-// What a node with an empty directory asks the nodes in `--initial-cluster`, and their answers
-// (server/docs/design/membership.md).
+// What a node with an empty directory asks the nodes in its list of initial members, and their answers.
 
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
@@ -16,12 +15,21 @@ namespace troupe::cluster {
 /// another.
 using directory_id = std::uint64_t;
 
-/// An entry of `--initial-cluster`.
+/// An entry of the list of initial members.
 struct listed_member {
   std::string name;
   std::string address; ///< `HOST:PEERPORT`
   bool operator==(const listed_member&) const = default;
   TROUPE_FIELDS("listed_member", name, address);
+};
+
+/// A founder of a cluster.
+struct initial_member {
+  replica_id id;
+  std::string name;
+  std::string address;
+  std::uint32_t version = 0; ///< the highest cluster version that the member supports
+  TROUPE_FIELDS("initial_member", id, name, address, version);
 };
 
 /// Asks for the receiver's state. The sender repeats it until it has an id.
@@ -61,7 +69,7 @@ struct bootstrap_response {
   TROUPE_CODED_FIELDS("bootstrap_response", 21, requester, epoch, answer);
 };
 
-/// A request from an authenticated node; see `cluster_link::respond_to_bootstrap`.
+/// A request from an authenticated node.
 struct bootstrap_requested {
   listed_member sender; ///< its name and peer address; it need not be listed
   bootstrap_request request;

@@ -1,4 +1,4 @@
-#include "server/peer/dialer.hpp"
+#include "actors/net/dialer.hpp"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include <functional>
 #include <utility>
 
-namespace troupe::peer {
+namespace troupe::net {
 
 void dialer::start(resolver& names, handler on_done) {
   // Longer than the 5 seconds after which the C library asks the second name server.
@@ -39,12 +39,12 @@ void dialer::on_resolved(const resolver::result& found) {
 }
 
 void dialer::connect_next() {
-  const auto race = std::make_shared<net::connection_race>(io_, endpoints_, target_.timeout);
+  const auto race = std::make_shared<connection_race>(io_, endpoints_, target_.timeout);
   race_ = race;
   race->start(std::bind_front(&dialer::on_connected, shared_from_this()));
 }
 
-void dialer::on_connected(net::connection_race::result outcome) {
+void dialer::on_connected(connection_race::result outcome) {
   for (const auto& [tried, error] : outcome.failures) {
     met_silence_ |= error != asio::error::connection_refused;
     rule_out(tried, error == asio::error::timed_out ? "timed out" : error.message());
@@ -59,25 +59,25 @@ void dialer::on_connected(net::connection_race::result outcome) {
 void dialer::handshake(asio::ip::tcp::socket socket) {
   boost::system::error_code ignored;
   socket.set_option(asio::ip::tcp::no_delay(true), ignored);
-  net::enable_keepalive(socket, target_.timeout);
+  enable_keepalive(socket, target_.timeout);
   if (tls_ == nullptr)
-    return finish(net::make_plain_stream(std::move(socket)), {});
+    return finish(make_plain_stream(std::move(socket)), {});
   is_handshaking_ = true;
-  net::connect_tls_to_member(
+  connect_tls_to_member(
       std::move(socket), *tls_, target_.name,
-      [self = shared_from_this()](std::unique_ptr<net::stream> established, boost::system::error_code error) {
+      [self = shared_from_this()](std::unique_ptr<stream> established, boost::system::error_code error) {
         self->is_handshaking_ = false;
         established ? self->check_name(std::move(established))
                     : self->on_failure("TLS handshake failed: " + error.message());
       });
 }
 
-void dialer::check_name(std::unique_ptr<net::stream> established) {
+void dialer::check_name(std::unique_ptr<stream> established) {
   const auto name = established->peer_common_name().value_or("");
   if (target_.name.empty() || name == target_.name)
     return finish(std::move(established), {});
   if (on_done_ && target_.on_other_member)
-    target_.on_other_member(name, net::format_endpoint(reached_));
+    target_.on_other_member(name, format_endpoint(reached_));
   on_failure(fmt::format("wrong node: the certificate there is issued to {}, not {}", name, target_.name));
 }
 
@@ -96,7 +96,7 @@ void dialer::on_failure(const std::string& reason) {
   endpoints_.empty() ? finish(nullptr, errors_) : connect_next();
 }
 
-void dialer::finish(std::unique_ptr<net::stream> established, const std::string& error) {
+void dialer::finish(std::unique_ptr<stream> established, const std::string& error) {
   const auto on_done = std::exchange(on_done_, nullptr);
   cancel();
   if (on_done)
@@ -111,4 +111,4 @@ void dialer::cancel() {
     race->cancel();
 }
 
-} // namespace troupe::peer
+} // namespace troupe::net

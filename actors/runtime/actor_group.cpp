@@ -1,4 +1,4 @@
-#include "actors/runtime/node.hpp"
+#include "actors/runtime/actor_group.hpp"
 
 #include "actors/log_store.hpp"
 
@@ -23,8 +23,8 @@ log_index find_last(const raft::stored_state& stored, bool (*matches)(const raft
 
 } // namespace
 
-node::node(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup raft, storage& disk,
-           host& node_host, bool (*is_checksum)(const raft::entry&))
+actor_group::actor_group(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup raft,
+                         storage& disk, host& node_host, bool (*is_checksum)(const raft::entry&))
     : consensus_(std::move(handles)) {
   node_host.self = raft.self;
   // Both of these may throw, so they come before any other actor is spawned.
@@ -37,17 +37,19 @@ node::node(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup
   consensus_->log_store = spawn<log_store>(where, actor_kind::log_store, consensus_, &disk, node_host);
 }
 
-void node::start() { tell(consensus_->raft, actors::start{}); }
+void actor_group::start() { tell(consensus_->raft, actors::start{}); }
 
-void node::transfer_leadership(replica_id to) { tell(consensus_->raft, actors::transfer_leadership{to}); }
+void actor_group::transfer_leadership(replica_id to) {
+  tell(consensus_->raft, actors::transfer_leadership{to});
+}
 
-void node::stop() {
+void actor_group::stop() {
   consensus_->is_exit_fatal = false;
   for (const auto& running : actors())
     caf::anon_send_exit(running, caf::exit_reason::user_shutdown);
 }
 
-std::vector<caf::actor> node::actors() const {
+std::vector<caf::actor> actor_group::actors() const {
   std::vector<caf::actor> spawned;
   std::copy_if(actors_.begin(), actors_.end(), std::back_inserter(spawned),
                [](const caf::actor& handle) { return static_cast<bool>(handle); });

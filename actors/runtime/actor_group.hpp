@@ -1,5 +1,5 @@
 #pragma once
-// The wiring that a course replica and a server share. They differ in their network actors and their router.
+// The wiring that a replica and a server share. They differ in their network actors and their router.
 
 #include "actors/disk/storage.hpp"
 #include "actors/interfaces.hpp"
@@ -17,11 +17,11 @@ namespace troupe::actors {
 
 /// Owns the actors of one node, which run until `stop`. All functions only send messages, and are thread-safe
 /// unless noted.
-class node {
+class actor_group {
  public:
-  node(const node&) = delete;
-  node& operator=(const node&) = delete;
-  virtual ~node() { stop(); }
+  actor_group(const actor_group&) = delete;
+  actor_group& operator=(const actor_group&) = delete;
+  virtual ~actor_group() { stop(); }
 
   /// Begins a leadership transfer (thesis 3.10), if this node is the leader.
   /// @param to  `no_replica` selects the most up-to-date follower
@@ -51,8 +51,8 @@ class node {
   /// @param node_host  completed for this node; pass it to the other actors
   /// @param is_checksum  finds `startup_work::last_checksum`; may be null
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
-  node(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup raft, storage& disk,
-       host& node_host, bool (*is_checksum)(const raft::entry&) = nullptr);
+  actor_group(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup raft, storage& disk,
+              host& node_host, bool (*is_checksum)(const raft::entry&) = nullptr);
 
   /// Spawns an actor that exits with this node.
   template <class Actor, class... Args>

@@ -1,4 +1,4 @@
-#include "server/net/loop_deputy.hpp"
+#include "actors/net/loop_deputy.hpp"
 
 namespace troupe::net {
 

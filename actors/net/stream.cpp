@@ -1,6 +1,7 @@
-#include "server/net/stream.hpp"
+#include "actors/net/stream.hpp"
 
-#include "server/net/paced_executor.hpp"
+#include "actors/net/paced_executor.hpp"
+#include "actors/net/tls.hpp"
 
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/post.hpp>
@@ -30,17 +31,6 @@ std::mutex tls_context_mutex;
 std::shared_ptr<tls_stream> make_tls_stream(asio::ip::tcp::socket socket, asio::ssl::context& tls) {
   const std::lock_guard lock(tls_context_mutex);
   return std::make_shared<tls_stream>(std::move(socket), tls);
-}
-
-/// Empty if the certificate has none.
-std::string common_name(const X509* certificate) {
-  const auto* const subject = X509_get_subject_name(certificate);
-  const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-  if (index < 0)
-    return {};
-  const auto* const value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index));
-  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
-          static_cast<std::size_t>(ASN1_STRING_length(value))};
 }
 
 template <class Socket>

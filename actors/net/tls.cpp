@@ -1,0 +1,87 @@
+#include "actors/net/tls.hpp"
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+
+#include <system_error>
+
+namespace troupe::net {
+
+namespace {
+
+/// Boost 1.74 has no message for system errors, such as a missing file, that OpenSSL 3 reports.
+std::string tls_error_message(const boost::system::error_code& error) {
+  const auto code = static_cast<unsigned>(error.value());
+  return ERR_SYSTEM_ERROR(code) ? std::system_category().message(ERR_GET_REASON(code)) : error.message();
+}
+
+} // namespace
+
+asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mode mode, int min_version) {
+  asio::ssl::context context(asio::ssl::context::tls);
+  SSL_CTX_set_min_proto_version(context.native_handle(), min_version);
+  // OpenSSL aborts session resumption if it verifies clients and has no session id context. Each SSL_CTX has
+  // its own cache and ticket keys, so a client's session cannot be resumed on the peer port.
+  constexpr unsigned char session_context[] = "troupe";
+  SSL_CTX_set_session_id_context(context.native_handle(), session_context, sizeof session_context);
+  // A reload must not wait for a passphrase on the terminal. Asio owns the callback's user data.
+  static thread_local bool needs_passphrase;
+  needs_passphrase = false;
+  SSL_CTX_set_default_passwd_cb(context.native_handle(), [](char*, int, int, void*) {
+    needs_passphrase = true;
+    return -1;
+  });
+  const auto load = [](const std::string& path, auto&& loader) {
+    try {
+      loader();
+    } catch (const boost::system::system_error& error) {
+      if (needs_passphrase)
+        throw tls_error(path + ": a key with a passphrase is not supported");
+      throw tls_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
+    }
+  };
+  if (!files.certificate.empty()) {
+    load(files.certificate, [&] { context.use_certificate_chain_file(files.certificate); });
+    load(files.key, [&] { context.use_private_key_file(files.key, asio::ssl::context::pem); });
+    if (SSL_CTX_check_private_key(context.native_handle()) != 1) // such as a key of another algorithm
+      throw tls_error(fmt::format("{}: the key does not match {}", files.key, files.certificate));
+  }
+  if (!files.ca.empty()) {
+    load(files.ca, [&] { context.load_verify_file(files.ca); });
+    context.set_verify_mode(mode);
+  }
+  return context;
+}
+
+asio::ssl::context make_peer_tls_context(const tls_files& files) {
+  return make_tls_context(files, asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert,
+                          TLS1_3_VERSION);
+}
+
+std::string common_name(const X509* certificate) {
+  const auto* const subject = X509_get_subject_name(certificate);
+  const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  if (index < 0)
+    return {};
+  const auto* const value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index));
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
+          static_cast<std::size_t>(ASN1_STRING_length(value))};
+}
+
+STACK_OF(X509) * intermediates_of(SSL_CTX* tls) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_ctrl(tls, SSL_CTRL_GET_CHAIN_CERTS, 0, &chain);
+  return chain;
+}
+
+int verify_own_certificate(SSL_CTX* tls, int purpose, std::time_t at) {
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verifier(X509_STORE_CTX_new(),
+                                                                                 X509_STORE_CTX_free);
+  X509_STORE_CTX_init(verifier.get(), SSL_CTX_get_cert_store(tls), SSL_CTX_get0_certificate(tls),
+                      intermediates_of(tls));
+  X509_STORE_CTX_set_purpose(verifier.get(), purpose);
+  X509_STORE_CTX_set_time(verifier.get(), 0, at);
+  return X509_verify_cert(verifier.get()) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(verifier.get());
+}
+
+} // namespace troupe::net
