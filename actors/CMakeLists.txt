@@ -9,9 +9,9 @@ troupe_library(troupe_consensus INSTALL PRECOMPILE caf
     runtime/loop_scheduler.cpp
   PUBLIC troupe_replicated_state troupe_disk troupe_trace_recorder CAF::core)
 
-# The course replica: its network and router actors, their wiring, and its socket.
+# A replica: its network and router actors, their wiring, and the course's socket.
 troupe_library(troupe_actors INSTALL PRECOMPILE caf
-  SOURCES network.cpp router.cpp replica.cpp json/simulator_socket.cpp
+  SOURCES network.cpp router.cpp replica.cpp node/forwarder.cpp json/simulator_socket.cpp
   PUBLIC troupe_consensus troupe_state troupe_json troupe_trace)
 
 add_subdirectory(disk)
@@ -19,5 +19,6 @@ add_subdirectory(json)
 if(TARGET OpenSSL::SSL)
   add_subdirectory(net)
 endif()
+add_subdirectory(node)
 add_subdirectory(state)
 add_subdirectory(trace)

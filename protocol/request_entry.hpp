@@ -1,7 +1,7 @@
 #pragma once
-// How the course replica stores a client's write in the log. Raft itself sees only bytes.
+// How a replica stores a write in the log. Raft itself sees only bytes.
 
-#include "protocol/client_messages.hpp"
+#include "protocol/node_messages.hpp"
 #include "protocol/raft/entry.hpp"
 
 #include <optional>
@@ -10,11 +10,22 @@ namespace troupe {
 
 /// The request in the encoding of protocol/encoding.hpp.
 raft::entry_data encode_request(const client_request& request);
+/// The same, followed by the sequence if it has one.
+raft::entry_data encode_node_request(const node_request& request);
 
 /// Returns nullopt unless `data` is exactly one request with a command that is not empty.
+std::optional<node_request> decode_node_request(const raft::entry_data& data);
+/// The same, but without the sequence.
 std::optional<client_request> decode_request(const raft::entry_data& data);
 
-/// Decodes the request in an entry. Returns nullopt for invalid data, and for Raft's own entries.
+/// These decode the request in an entry. They return nullopt for invalid data, and for other entries.
+std::optional<node_request> decode_node_request(const raft::entry& entry);
 std::optional<client_request> decode_request(const raft::entry& entry);
+
+/// An entry that no request can be mistaken for.
+raft::entry_data encode_open_session(const open_session& request);
+/// Returns nullopt for any other data.
+std::optional<open_session> decode_open_session(const raft::entry_data& data);
+std::optional<open_session> decode_open_session(const raft::entry& entry);
 
 } // namespace troupe

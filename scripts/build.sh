@@ -14,7 +14,8 @@
 base_libraries="libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev libisal-dev libzstd-dev \
 zlib1g-dev"
 base_packages="g++ cmake ninja-build $base_libraries"
-test_packages="doctest-dev librapidcheck-dev python3"
+node_packages="libssl-dev openssl"
+test_packages="doctest-dev librapidcheck-dev python3 $node_packages"
 root=$(cd "$(dirname "$0")/.." && { [ -f third_party.cmake ] || cd ..; } && pwd) # also from server/scripts
 parts=tests server_libraries='' server_packages='' server_test_packages=''
 if [ -d "$root/server" ]; then

@@ -30,7 +30,7 @@ troupe_test(test_units UNIT
 troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp)
 troupe_test_sources(test_units protocol
   protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp testkit/diagnosis/*.cpp)
-troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/runtime/*.cpp actors/*.cpp
+troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/node/*.cpp actors/runtime/*.cpp actors/*.cpp
   testkit/cluster/misuse_test.cpp testkit/cluster/replica_test.cpp)
 
 # The checkers, traces, and in-process clusters on virtual time.
@@ -82,14 +82,31 @@ add_executable(cpp_probe app/replicas/probe.cpp)
 target_link_libraries(cpp_probe PRIVATE Threads::Threads)
 
 # The documentation examples. Each exits with status 1 if its checks fail.
-foreach(example bank lost_leader own_actor_system split)
+foreach(example bank lost_leader split)
   troupe_test_helper(example_${example} ../docs/examples/${example}.cpp troupe_testkit)
   add_test(NAME "example ${example}" COMMAND example_${example})
 endforeach()
+troupe_test_helper(own_actor_system app/own_actor_system.cpp troupe_actors)
+set(caf_applications "replicas run in an application's actor system")
+add_test(NAME ${caf_applications} COMMAND own_actor_system)
+
+# Real nodes, on loopback. scripts/node-faults and scripts/bench run tally_node.
+if(TARGET troupe_node)
+  troupe_test(test_node IO_BOUND LIBRARIES troupe_node)
+  troupe_test_sources(test_node all node/*_test.cpp)
+  add_executable(tally_node node/tally_node.cpp)
+  target_link_libraries(tally_node PRIVATE troupe_node troupe_options)
+  target_compile_options(tally_node PRIVATE $<$<CONFIG:Release>:-O1>)
+  troupe_precompile(tally_node)
+  troupe_test_helper(example_bank_node ../docs/examples/bank_node.cpp troupe_node)
+  troupe_test_helper(example_caf_client ../docs/examples/caf_client.cpp troupe_node)
+  add_test(NAME "example caf_client" COMMAND example_caf_client)
+  list(APPEND caf_applications "example caf_client")
+endif()
 # TSan misses the synchronization of ordinary CAF actors, because the packaged library is not instrumented. To check
-# this example for races, run it with a CAF that was built with TSan.
+# these programs for races, run them with a CAF that was built with TSan.
 if(TROUPE_SANITIZE MATCHES "thread" AND CAF_VERSION VERSION_LESS 1)
-  set_tests_properties("example own_actor_system" PROPERTIES ENVIRONMENT TSAN_OPTIONS=report_bugs=0)
+  set_tests_properties(${caf_applications} PROPERTIES ENVIRONMENT TSAN_OPTIONS=report_bugs=0)
 endif()
 
 # One test per drill file, and per lesson of the playground.
@@ -133,7 +150,7 @@ function(troupe_test_cmake name script)
   set_property(TEST ${name} PROPERTY ENVIRONMENT CMAKE_PREFIX_PATH=${prefixes} CMAKE_GENERATOR=${CMAKE_GENERATOR})
 endfunction()
 troupe_test_cmake("another project can link the installed library" check
-  -DBUILD=${PROJECT_BINARY_DIR} "-DFLAGS=${package_flags}" -DHAS_SERVER=${TROUPE_BUILD_SERVER})
+  -DBUILD=${PROJECT_BINARY_DIR} "-DFLAGS=${package_flags}" -DHAS_NODE=$<TARGET_EXISTS:troupe_node> -DHAS_SERVER=${TROUPE_BUILD_SERVER})
 troupe_test_cmake("an unsupported CAF version is rejected when configuring" unsupported_caf)
 troupe_test_cmake("the libraries that an including project builds are used" parent_targets)
 troupe_test_cmake("one error lists all that a build lacks" requirements)

@@ -10,11 +10,11 @@ namespace troupe::json {
 
 /// The request in `data`, if JSON strings can represent it. Every request of a JSON client qualifies.
 inline std::optional<client_request> as_text_request(const raft::entry_data& data) {
-  auto request = decode_request(data);
-  if (request && !(is_utf8(request->id.client) && is_utf8(request->id.mid) &&
-                   std::ranges::all_of(request->command.args(), is_utf8)))
-    request.reset();
-  return request;
+  auto request = decode_node_request(data);
+  if (!request || request->sequence || !is_utf8(request->id.client) || !is_utf8(request->id.mid) ||
+      !std::ranges::all_of(request->command.args(), is_utf8))
+    return std::nullopt;
+  return client_request{std::move(request->id), std::move(request->command)};
 }
 
 } // namespace troupe::json

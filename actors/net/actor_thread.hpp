@@ -4,6 +4,7 @@
 #include "actors/runtime/event_loop.hpp"
 
 #include <latch>
+#include <memory>
 #include <thread>
 
 namespace troupe::net {
@@ -19,19 +20,25 @@ class actor_thread {
 
   actors::loop_scheduler& actors() { return actors_; }
   asio::io_context& io() { return loop_.io(); }
+  /// Makes the thread call `before_sleep` soon. Thread-safe.
+  void wake() { loop_.wake(); }
+
+  /// See `event_loop::on_exception`. Call it before `start`.
+  void on_exception(std::function<void(const std::string&)> report) { loop_.on_exception(std::move(report)); }
 
   /// Returns once the thread has taken over.
   /// @param before_sleep  called on that thread whenever the actors are idle
+  /// @throws std::system_error if no thread can be created
   void start(std::function<void(loop_deputy&)> before_sleep) {
-    thread_ = std::thread([this, before_sleep = std::move(before_sleep)] {
-      loop_deputy deputy(loop_);
-      loop_.bind_to_this_thread();
-      started_.count_down();
-      loop_.run([&] {
-        before_sleep(deputy);
-        return never;
-      });
-    });
+    thread_ = std::thread(
+        [this, before_sleep = std::move(before_sleep), deputy = std::make_unique<loop_deputy>(loop_)] {
+          loop_.bind_to_this_thread();
+          started_.count_down();
+          loop_.run([&] {
+            before_sleep(*deputy);
+            return never;
+          });
+        });
     started_.wait();
   }
 

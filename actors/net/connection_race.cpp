@@ -1,5 +1,7 @@
 #include "actors/net/connection_race.hpp"
 
+#include "actors/net/descriptors.hpp"
+
 namespace troupe::net {
 
 void connection_race::start(handler on_done) {
@@ -22,6 +24,8 @@ void connection_race::start_next() {
     const bool has_timed_out = error ? error == asio::error::operation_aborted : !next.socket.is_open();
     self->on_connect(next, has_timed_out ? make_error_code(asio::error::timed_out) : error);
   });
+  if (next.socket.is_open())
+    close_on_exec(next.socket.native_handle());
   next_timer_.expires_after(head_start);
   next_timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
     if (!cancelled)

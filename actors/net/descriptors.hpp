@@ -4,11 +4,16 @@
 #include "actors/runtime/asio.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
+#include <fcntl.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 
 namespace troupe::net {
+
+/// Asio lets child processes inherit its sockets. They would keep a port bound, and hide the end of this
+/// process from its peers.
+inline void close_on_exec(int descriptor) { ::fcntl(descriptor, F_SETFD, FD_CLOEXEC); }
 
 /// How many descriptors, the highest ones, are kept for the node's files and peers.
 constexpr rlim_t reserved_descriptors(rlim_t limit) { return std::clamp<rlim_t>(limit / 10, 24, 160); }

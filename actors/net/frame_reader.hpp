@@ -41,7 +41,7 @@ class frame_reader {
       std::memcpy(&bytes, buffer_.data() + begin_, sizeof bytes);
     constexpr cluster::frame_length tls_record_prefix = 0x0316; // TLS handshake record, major version 3
     if ((bytes & 0xFFFF) == tls_record_prefix && bytes > max_bytes)
-      return fail("the peer uses TLS, but this node was started without --peer-certs");
+      return fail("the peer uses TLS, but this node was started without peer certificates");
     if (bytes > max_bytes)
       return fail(fmt::format("frame too large: {} bytes", bytes));
     if (end_ - begin_ < sizeof bytes + bytes) {

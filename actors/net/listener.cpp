@@ -1,5 +1,6 @@
 #include "actors/net/listener.hpp"
 
+#include "actors/net/descriptors.hpp"
 #include "actors/net/paced_executor.hpp"
 
 #include <boost/asio/ip/address.hpp>
@@ -15,6 +16,7 @@ listener::listener(asio::io_context& io, const std::string& address, std::uint16
     : acceptor_(io), retry_timer_(io), on_accept_(std::move(on_accept)), on_error_(std::move(on_error)) {
   const asio::ip::tcp::endpoint endpoint(asio::ip::make_address(address), port);
   acceptor_.open(endpoint.protocol());
+  close_on_exec(acceptor_.native_handle());
   acceptor_.set_option(asio::socket_base::reuse_address(true));
   if (endpoint.address().is_v6() && endpoint.address().is_unspecified()) // leaves IPv4 to another listener
     acceptor_.set_option(asio::ip::v6_only(true));
@@ -55,6 +57,7 @@ void listener::on_accepted(asio::ip::tcp::socket socket) {
     if (!alive.expired())
       accept_backlog();
   });
+  close_on_exec(socket.native_handle());
   boost::system::error_code ignored;
   socket.set_option(asio::ip::tcp::no_delay(true), ignored);
   on_accept_(std::move(socket));

@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <functional>
+#include <string>
 
 namespace troupe::actors {
 
@@ -25,6 +26,10 @@ class event_loop {
   event_loop& operator=(const event_loop&) = delete;
 
   asio::io_context& io() { return io_; }
+
+  /// Passes the message of an exception that leaves a handler to this function, and goes on with the loop. By
+  /// default, the exception leaves `run`.
+  void on_exception(std::function<void(const std::string&)> report) { report_ = std::move(report); }
 
   /// Makes the calling thread the one that runs the actors. Other threads may send them messages.
   void bind_to_this_thread();
@@ -45,6 +50,8 @@ class event_loop {
   void stop();
 
  private:
+  void run_once();
+  void run_once_and_report();
   /// Returns the deadline of `before_sleep_`.
   instant run_actors();
   void wait(instant deadline);
@@ -53,6 +60,7 @@ class event_loop {
   loop_scheduler& actors_;
   std::size_t max_events_;
   std::function<instant()> before_sleep_;
+  std::function<void(const std::string&)> report_;
   asio::io_context io_{1};
   /// The eventfd that wakes the loop. `asio::post` would do that while it holds a mutex that the loop needs
   /// first.

@@ -5,6 +5,7 @@
 //   client, request count       per client, least recently used first, followed by:
 //   MID, 1, reply  or  MID, 0   per request, oldest first; 0 if the reply was too large to cache
 //   overflow label, count       unless the overflow is empty, as in the course replica; then its requests
+//   nodes label, bytes          only in a node: the result of `node_sessions::save`, as one string
 //   time label, log time        unless the time is 0, as it always is in the course replica
 //   footer
 
@@ -24,6 +25,7 @@ namespace {
 
 constexpr std::string_view header = "troupe-requests 2\nclients ";
 constexpr std::string_view overflow_label = "overflow ";
+constexpr std::string_view nodes_label = "nodes ";
 constexpr std::string_view time_label = "time ";
 constexpr std::string_view footer = "state\n";
 
@@ -33,13 +35,18 @@ std::string overflow_key(std::string_view client, std::string_view mid) {
   return key += mid;
 }
 
+struct skipping_reader final : raft::snapshot_reader {
+  std::optional<std::string> read(std::string_view, bool) override { return std::nullopt; }
+};
+
 } // namespace
 
 /// Serializes the sessions as of its construction, followed by the inner state.
 class exactly_once::writer final : public snapshot_writer {
  public:
   explicit writer(exactly_once& owner)
-      : owner_(owner), inner_(owner.inner_->take_snapshot()), time_(owner.time_) {
+      : owner_(owner), inner_(owner.inner_->take_snapshot()), nodes_(owner.nodes_.save()),
+        time_(owner.time_) {
     sessions_.reserve(owner.sessions_.size());
     for (const auto& client_session : owner.sessions_)
       sessions_.push_back(&client_session);
@@ -89,6 +96,10 @@ class exactly_once::writer final : public snapshot_writer {
       write_requests(out, size_limit);
     if (next_session_ < sessions_.size())
       return;
+    if (!nodes_.empty()) {
+      out += nodes_label;
+      write_text(out, std::exchange(nodes_, {}));
+    }
     if (time_ != wall_time{}) {
       out += time_label;
       write_number(out, static_cast<std::uint64_t>(time_.ms));
@@ -128,6 +139,7 @@ class exactly_once::writer final : public snapshot_writer {
 
   exactly_once& owner_;
   std::unique_ptr<snapshot_writer> inner_;
+  std::string nodes_;
   wall_time time_;
   bool header_written_ = false;
   bool sessions_written_ = false;
@@ -157,6 +169,7 @@ class exactly_once::reader : public raft::snapshot_reader {
   session_list sessions;
   session_index index;
   session_list overflow{1};
+  node_sessions nodes;
 
  private:
   enum class part { head, clients, replies, state };
@@ -189,9 +202,20 @@ class exactly_once::reader : public raft::snapshot_reader {
     requests_left_ = count;
     part_ = part::replies;
   }
+  void read_nodes() {
+    const auto bytes = parser_.text();
+    if (parser_.stopped())
+      return;
+    auto loaded = node_sessions::load(bytes);
+    if (!loaded || loaded->empty())
+      return parser_.fail("invalid sessions of nodes");
+    nodes = std::move(*loaded);
+  }
   void read_footer() {
     if (overflow.front().replies.size() == 0 && parser_.accept(overflow_label))
       return read_overflow();
+    if (nodes.empty() && parser_.accept(nodes_label))
+      return read_nodes();
     if (parser_.accept(time_label))
       time_ = {static_cast<std::int64_t>(parser_.number(max_wall_time.ms))};
     parser_.expect(footer);
@@ -260,6 +284,18 @@ std::optional<std::string> exactly_once::apply(const command& cmd, const apply_c
   return reply;
 }
 
+node_sessions::verdict exactly_once::apply_in_order(const node_request& write, const apply_context& ctx) {
+  const auto verdict = nodes_.admit(*write.sequence);
+  if (verdict != node_sessions::verdict::execute)
+    return verdict;
+  time_ = ctx.time;
+  const running_command running(write.command);
+  auto reply = inner_->apply(write.command, ctx);
+  nodes_.record(*write.sequence,
+                reply.size() <= max_node_payload_bytes ? std::optional(std::move(reply)) : std::nullopt);
+  return verdict;
+}
+
 void exactly_once::push_reply(session& to, reply_cache::entry added) {
   for (auto* const snapshot : writers_)
     snapshot->before_push(to);
@@ -313,6 +349,10 @@ std::unique_ptr<raft::snapshot_reader> exactly_once::make_snapshot_reader() cons
   return std::make_unique<reader>(inner_->make_snapshot_reader_with(make_state_), max_reply_bytes_);
 }
 
+std::unique_ptr<raft::snapshot_reader> exactly_once::make_session_reader(const router_options& limits) {
+  return std::make_unique<reader>(std::make_unique<skipping_reader>(), limits.max_cached_reply_bytes);
+}
+
 void exactly_once::load_snapshot(raft::snapshot_reader& source) {
   auto& parsed = dynamic_cast<reader&>(source);
   retired_.splice(retired_.end(), sessions_);
@@ -320,6 +360,7 @@ void exactly_once::load_snapshot(raft::snapshot_reader& source) {
   index_ = std::move(parsed.index);
   retired_.splice(retired_.end(), overflow_);
   overflow_ = std::move(parsed.overflow);
+  nodes_ = std::move(parsed.nodes);
   time_ = parsed.time();
   inner_->load_snapshot(*parsed.inner);
 }
@@ -338,6 +379,8 @@ std::uint64_t exactly_once::checksum() const {
     add_replies(client_session.replies);
   }
   add_replies(overflow());
+  if (!nodes_.empty())
+    hasher.add(nodes_.save());
   return hasher.value();
 }
 

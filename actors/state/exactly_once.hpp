@@ -2,6 +2,7 @@
 // Request deduplication with client sessions (Raft thesis 6.3). A retried request can enter the log twice,
 // and a new leader must give the same reply as its predecessor, so replies are part of the replicated state.
 
+#include "actors/state/node_sessions.hpp"
 #include "actors/state/options.hpp"
 #include "actors/state/reply_cache.hpp"
 #include "actors/state/running_command.hpp"
@@ -22,6 +23,8 @@ namespace troupe::actors {
 /// The cache holds the last `max_cached_per_client` replies for each of the `max_clients` most recently
 /// active clients. Older replies move to the overflow, which all clients share. A request that is retried
 /// after eviction from that executes again, so clients must not retry that late.
+///
+/// The writes of a `troupe::node` are numbered instead, and have no such limit; see `node_sessions`.
 class exactly_once : public snapshottable {
  public:
   static constexpr std::size_t max_cached_per_client = 1'024;
@@ -46,6 +49,9 @@ class exactly_once : public snapshottable {
   /// Executes the command unless it is a duplicate, and returns its reply. Returns nullopt for a duplicate
   /// whose reply was too large to cache.
   std::optional<std::string> apply(const command& cmd, const apply_context& ctx);
+  /// Executes a node's write if it is its turn. `nodes` then has its reply. Precondition: it has a sequence.
+  node_sessions::verdict apply_in_order(const node_request& write, const apply_context& ctx);
+  node_sessions& nodes() { return nodes_; }
   /// Executes a read. The state machine sees at least the log time of the last request that it has applied.
   std::string read(const command& cmd, wall_time now) {
     const running_command running(cmd);
@@ -54,6 +60,9 @@ class exactly_once : public snapshottable {
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
+  /// Creates a parser that checks only the sessions and the log time, and so runs none of the state machine's
+  /// code. Its result cannot be loaded.
+  static std::unique_ptr<raft::snapshot_reader> make_session_reader(const router_options& limits);
   void load_snapshot(raft::snapshot_reader& source) override;
 
   /// Combines the checksum of the inner state with the cached replies, without serializing them.
@@ -83,6 +92,7 @@ class exactly_once : public snapshottable {
   wall_time time_;        ///< of the last request that was not a duplicate
   session_list sessions_; ///< least recently used first
   session_index index_;
+  node_sessions nodes_;
   /// One session, whose MIDs include the client. It is in a list so that it can be retired like the others.
   session_list overflow_{1};
   std::vector<writer*> writers_; ///< those that have not serialized all sessions yet

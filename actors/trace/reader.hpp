@@ -166,6 +166,7 @@ class timeline {
  private:
   void merge_records();
   void link_processes();
+  void link_nodes();
 
   std::vector<recording> files_;
   std::vector<trace_record> records_;

@@ -20,6 +20,9 @@ constexpr std::uint64_t ids_per_file = 1'000'000'000;
 /// Tolerated timestamp skew between processes on one machine.
 constexpr std::int64_t max_skew_ns = 50'000;
 
+/// The same after the clocks of several machines have been aligned. A node resends nothing that quickly.
+constexpr std::int64_t max_alignment_error_ns = 10'000'000;
+
 using retry_list = std::vector<std::pair<std::string, std::string>>;
 
 /// Finds the retries of course clients in the replicas' files alone.
@@ -107,8 +110,10 @@ timeline::timeline(std::vector<recording> files) : files_(std::move(files)) {
       std::any_of(records_.begin(), records_.end(), [](const trace_record& record) {
         return record.kind == event_kind::network && record.cause != 0 && record.line != 0;
       });
-  if (!has_network_causes)
+  if (!has_network_causes) {
     link_processes();
+    link_nodes();
+  }
   for (std::size_t i = 0; i < records_.size(); ++i)
     if (records_[i].cause != 0)
       by_cause_.emplace(records_[i].cause, i);
@@ -191,6 +196,37 @@ void timeline::link_processes() {
       if (found != links.end())
         record.cause = last_before(found->second, record.begin);
     }
+  }
+}
+
+/// Links what a node has received to the `submitted` of that request, or to the `send_reply` of that answer.
+/// Of several messages in one read, the first is the cause.
+void timeline::link_nodes() {
+  std::map<std::string, std::uint64_t> latest; // by node, type and id
+  const auto key = [](const std::string& node, std::string_view type, const value& message) {
+    return fmt::format("{} {} {}", node, type, message["id"].print());
+  };
+  const auto add = [&](const trace_record& record) {
+    if (record.type == "submitted")
+      for (const auto content = parse(record.content); const auto& request : content["list"].items)
+        latest[key(record.replica, "node_request", request)] = record.id;
+    else if (record.type == "send_reply")
+      for (const auto& reply : replies_in(record))
+        latest[key(record.replica, reply["type"].text, reply)] = record.id;
+  };
+  if (std::ranges::count(records_, "from_node", &trace_record::type) == 0)
+    return;
+  auto added = records_.begin();
+  for (auto& record : records_) {
+    if (record.type != "from_node")
+      continue;
+    for (; added != records_.end() && added->begin <= record.begin + max_alignment_error_ns; ++added)
+      add(*added);
+    const auto content = parse(record.content);
+    for (const auto& message : content["messages"].items)
+      if (const auto found = latest.find(key(content["from"].text, message["type"].text, message));
+          found != latest.end() && record.cause == 0)
+        record.cause = found->second;
   }
 }
 

@@ -6,11 +6,15 @@
 namespace troupe::trace {
 
 member_printer pack_request(packer& out, const raft::entry_data& data) {
-  const auto request = decode_request(data);
-  if (!request)
-    return nullptr;
-  encoding::serializer<client_request>::write(out, *request);
-  return printer<client_request>::print_members;
+  if (const auto request = decode_node_request(data)) {
+    encoding::serializer<node_request>::write(out, *request);
+    return printer<node_request>::print_members;
+  }
+  if (const auto opening = decode_open_session(data)) {
+    encoding::serializer<open_session>::write(out, *opening);
+    return printer<open_session>::print_members;
+  }
+  return nullptr;
 }
 
 } // namespace troupe::trace

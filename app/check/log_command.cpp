@@ -2,6 +2,7 @@
 
 #include "actors/disk/posix_file_system.hpp"
 #include "actors/disk/rejoin_marker.hpp"
+#include "actors/node/founding.hpp"
 #include "actors/trace/content.hpp"
 #include "actors/trace/traced_request.hpp"
 #include "app/check/command.hpp"
@@ -82,7 +83,8 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
     require_log(files, directory);
     const auto identity = disk::read_identity(files);
     const auto recovered = disk::recover_existing(files, identity.self);
-    if (disk::file_exists(files, app::key_value_marker::type_name))
+    if (disk::file_exists(files, app::key_value_marker::type_name) ||
+        disk::file_exists(files, actors::node_file::type_name))
       pack_entry = trace::pack_request;
     if (shows_entries && !pack_entry)
       throw app::server_tools_error("--entries for a server's log", "log");

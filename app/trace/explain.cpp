@@ -182,6 +182,21 @@ void print_records(const trace::timeline& timeline, const std::vector<const trac
     fmt::print("  ({} events after the reply omitted)\n", related.size() - count);
 }
 
+/// Returns the record in which a node has received a reply that another one has sent, or null.
+const trace_record* find_arrival(const std::vector<const trace_record*>& related, const trace_record& sending,
+                                 const trace::value& reply) {
+  for (const auto* record : related) {
+    if (record->type != "from_node" || record->replica == sending.replica)
+      continue;
+    const auto content = trace::parse(record->content);
+    if (content["from"].text == sending.replica &&
+        std::ranges::any_of(content["messages"].items,
+                            [&](const auto& message) { return message.print() == reply.print(); }))
+      return record;
+  }
+  return nullptr;
+}
+
 /// Prints the causal path from this attempt to each of its replies.
 void print_reply_paths(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
                        const request_id& request) {
@@ -192,7 +207,13 @@ void print_reply_paths(const trace::timeline& timeline, const std::vector<const 
       if (!request.matches(reply["id"]))
         continue;
       fmt::print("causal path to {}:\n", reply["type"].text);
-      print_path(timeline, timeline.path_to(*record), (*sent)->begin);
+      const auto* const arrival = find_arrival(related, *record, reply);
+      auto path = timeline.path_to(arrival ? *arrival : *record);
+      if (std::ranges::count(path, record) == 0) { // it has arrived together with an earlier reply
+        path = timeline.path_to(*record);
+        path.push_back(arrival);
+      }
+      print_path(timeline, path, (*sent)->begin);
     }
 }
 

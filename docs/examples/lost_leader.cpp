@@ -17,11 +17,11 @@ int main() try {
   cluster.put("colour", "blue");
   cluster.crash(first);
   const auto crashed_at = cluster.now();
-  const auto colour = cluster.get("colour"); // retries until the new leader replies
+  const auto colour = cluster.get("colour"); // waits for the new leader
   if (colour != "blue")
     return 1;
-  const std::chrono::duration<double> pause = cluster.now() - crashed_at;
-  std::printf("%s crashed; %s replied after %.1f s of virtual time: %s\n", to_string(first).c_str(),
+  const std::chrono::duration<double, std::milli> pause = cluster.now() - crashed_at;
+  std::printf("%s crashed; %s replied after %.1f ms of virtual time: %s\n", to_string(first).c_str(),
               to_string(*cluster.leader()).c_str(), pause.count(), colour->c_str());
 
   cluster.start(first); // recovers from its storage

@@ -6,10 +6,15 @@ include(CMakePackageConfigHelpers)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME troupe-dev)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 set(programs troupe-check troupe-replica troupe-sim troupe-trace)
-# The headers that docs/library.md and docs/histories.md name.
+# The headers that docs/node.md, docs/library.md and docs/histories.md name.
 set(headers testkit/cluster/test_cluster.hpp testkit/cluster/machine_chaos.hpp testkit/cluster/doctest_fixture.hpp
     testkit/check/history/linearizable.hpp testkit/check/history/read.hpp testkit/check/history/write.hpp)
 set(unstable_headers testkit/cluster/networked_cluster.hpp actors/replica.hpp actors/disk/memory_storage.hpp)
+set(troupe_has_node OFF)
+if(TARGET troupe_node)
+  set(troupe_has_node ON)
+  list(APPEND headers actors/node/node.hpp actors/node/caf_handle.hpp)
+endif()
 if(TROUPE_BUILD_SERVER)
   list(APPEND programs troupe-admin troupe-server troupe-server-tools)
   list(APPEND unstable_headers server/sim/server_cluster.hpp server/sim/redis_client.hpp server/router/state_machine.hpp)

@@ -1,5 +1,6 @@
 #include "server/disk/lifecycle.hpp"
 
+#include "actors/node/founding.hpp"
 #include "server/disk/backup_manifest.hpp"
 #include "server/disk/data_version.hpp"
 
@@ -141,6 +142,9 @@ void lifecycle::on_log_damaged(file_system& files, const log_damaged& damage) {
 }
 
 void lifecycle::open() {
+  if (file_exists(files_, actors::node_file::type_name))
+    throw start_refused(directory_of(files_) +
+                        " belongs to a troupe::node of another application, not to a server");
   if (const auto version = find_outdated_version(files_))
     throw start_refused(fmt::format("{}: {}", directory_of(files_), cluster::outdated_data_error(*version)));
   if (read_manifest(files_))

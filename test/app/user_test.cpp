@@ -72,8 +72,9 @@ TEST_CASE_FIXTURE(user_directory, "user: a chaos run that breaks the user's inva
 
 TEST_CASE_FIXTURE(user_directory, "user: what verify finds much later leads to its command") {
   run("TROUPE_TRACE_DIR=. user_tests -tc='late verify,forgets'", 1);
-  run("troupe-check trace late*", 1, {"too many", "->C000 ok MID=M4\n"});
-  run("troupe-check trace forgets*", 1, {"complete snapshots", "->C000 ok MID=M1\n"});
+  CHECK(rest_of_line(run("troupe-check trace late*", 1, {"too many"}), "->C000 ok MID=").ends_with("-5"));
+  CHECK(rest_of_line(run("troupe-check trace forgets*", 1, {"complete snapshots"}), "->C000 ok MID=")
+            .ends_with("-2"));
 }
 
 TEST_CASE_FIXTURE(user_directory, "user: the keys that a store begins with are no violation") {

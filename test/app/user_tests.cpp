@@ -50,7 +50,7 @@ void survive_faults(testkit::test_cluster& cluster) {
 TEST_CASE_FIXTURE(testkit::cluster_fixture<5>, "fixture") { survive_faults(*this); }
 
 TEST_CASE("option") {
-  testkit::test_cluster cluster({.trace_file = "option.jsonl"});
+  testkit::test_cluster cluster({.wire = testkit::wire_format::course_json, .trace_file = "option.jsonl"});
   survive_faults(cluster);
 }
 

@@ -55,7 +55,8 @@ void run_crash_scenario(trace::recorder* recorder) {
 }
 
 void run_puts(trace::recorder* recorder) {
-  testkit::networked_cluster cluster({{.replicas = 5, .seed = 1}, recorder});
+  testkit::networked_cluster cluster(
+      {{.replicas = 5, .seed = 1, .wire = testkit::wire_format::course_json}, recorder});
   cluster.elect();
   for (int i = 0; i < 1'000; ++i)
     cluster.put(fmt::format("k{}", i % 8), "a value of thirty-two characters");

@@ -1,6 +1,6 @@
 # Installs Troupe, then builds and runs a downstream project against it.
-# Variables: BUILD (the build directory), SOURCE (the repository), WORK (a scratch directory), COMPILER, FLAGS and
-# HAS_SERVER.
+# Variables: BUILD (the build directory), SOURCE (the repository), WORK (a scratch directory), COMPILER, FLAGS,
+# HAS_NODE and HAS_SERVER.
 file(REMOVE_RECURSE ${WORK})
 file(MAKE_DIRECTORY ${WORK})
 set(bin ${WORK}/prefix/bin)
@@ -20,7 +20,11 @@ run(${CMAKE_COMMAND} --build build)
 run(build/user)
 run(build/run_plugin build/libuser_plugin.so)
 run(${bin}/troupe-check trace user.jsonl)
-run(${bin}/troupe-trace explain M1 user.jsonl)
+run(${bin}/troupe-trace stats user.jsonl)
+if(HAS_NODE)
+  run(build/node)
+  run(build/run_plugin build/libnode_plugin.so)
+endif()
 run(${bin}/troupe-replica --version)
 run(${bin}/troupe-sim --help)
 if(HAS_SERVER)

@@ -4,7 +4,6 @@ add_compile_options($<$<CONFIG:Release>:-O1>)
 
 troupe_library(troupe_testkit INSTALL PRECOMPILE caf
   SOURCES
-    binary_transport.cpp
     chaos/fault_injector.cpp
     chaos/replica_driver.cpp
     chaos/schedule_text.cpp
@@ -16,6 +15,8 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     machine_chaos.cpp
     network_links.cpp
     networked_cluster.cpp
+    networked_cluster_nodes.cpp
+    simulated_node.cpp
     test_cluster.cpp
     test_registration.cpp
     trace_file.cpp
@@ -37,11 +38,12 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     virtual_cluster_time.cpp
     virtual_cluster_trace.cpp
     virtual_cluster_usage.cpp
+    virtual_connection.cpp
     virtual_disk.cpp
     virtual_log.cpp
     virtual_network.cpp
     chaos/replica_target.cpp
-  PUBLIC troupe_course troupe_history troupe_actors troupe_raft_invariants)
+  PUBLIC troupe_course troupe_history troupe_node_runtime troupe_raft_invariants)
 target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${troupe_version}")
 
 # Parser and runner for the drill language, which controls a cluster message by message.

@@ -8,7 +8,7 @@
 //     CHECK(get("k") == "v");
 //   }
 //
-// The nodes are course replicas. For servers, include server/sim/server_cluster.hpp and pass
+// The fixture is a `test_cluster`. For servers, include server/sim/server_cluster.hpp and pass
 // `server_cluster` as the third argument. The destructor fails the test on any invariant violation or wrong
 // reply. Each failure names the seed, and how to get the trace. For other options, derive a fixture:
 //

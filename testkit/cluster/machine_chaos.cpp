@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <stdexcept>
 #include <utility>
 
@@ -53,15 +54,14 @@ void add_log_clock_steps(chaos::schedule& plan) {
   std::ranges::stable_sort(plan.faults, {}, &chaos::fault::at);
 }
 
-/// The course replica's schedule for this seed, with another state machine and other commands.
+/// The node's schedule for this seed, with another state machine and other commands.
 chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
-  auto plan = chaos::generate_schedule(seed);
+  auto plan = chaos::generate_schedule(seed, {.faults = {}, .target = &chaos::node_target()});
   plan.setup.make_state = options.make_state;
   plan.setup.invariant = options.invariant;
-  plan.setup.wire = wire_format::binary;
+  plan.has_custom_state = true;
   // The state may have any size. In the schedule's tiny chunks, a large one would look like a stall.
   plan.setup.router.snapshot_chunk_bytes = actors::router_options{}.snapshot_chunk_bytes;
-  plan.setup.raft.max_append_bytes = plan.setup.raft.max_inflight_bytes;
   add_log_clock_steps(plan);
   random_source rng(seed, command_rng_stream);
   auto make_command = options.make_command; // NOLINT(performance-unnecessary-copy-initialization): has state
@@ -106,13 +106,12 @@ chaos::schedule as_sequence(chaos::schedule plan) {
   plan.setup.replicas = 1;
   plan.setup.clock_rates.clear();
   plan.setup.clock_offsets.clear();
-  plan.setup.network = plan.setup.client_network = {};
+  plan.setup.network = {};
   plan.setup.storage_latency = {};
   duration previous{0};
   for (auto& request : plan.requests) {
     previous = request.at = std::max(request.at, previous + gap);
     request.to = no_replica;
-    request.retry.retry_after = {};
   }
   plan.fault_phase = std::max(plan.fault_phase, previous + gap);
   return plan;
@@ -185,20 +184,19 @@ failed_trial shrink_trial(failed_trial failed) {
 std::optional<failed_trial> shrink_as_sequence(const failed_trial& failed) {
   auto sequence = select_sequence(failed.run.plan, failed.result.execution_order);
   auto result = run_trial(sequence);
-  // A read that had thrown only in the replay of `verify` now throws in the replica, and stops it.
-  const bool throws_in_replica = failed.result.violated_invariant() == "state machine does not throw" &&
-                                 result.violated_invariant() == "no unexpected shutdown";
-  if (result.violated_invariant() != failed.result.violated_invariant() && !throws_in_replica)
+  if (result.violated_invariant() != failed.result.violated_invariant())
     return std::nullopt;
   return shrink_trial({std::move(sequence), std::move(result)});
 }
 
 /// In a cluster, removing a request or a fault changes which of the others commit, and in which order. A bug
-/// in the state machine's logic therefore often shrinks further as a sequence.
-chaos_failure shrink_failure(failed_trial failed) {
-  auto best = shrink_trial(std::move(failed));
-  if (auto sequence = shrink_as_sequence(best); sequence && sequence->run.size() < best.run.size())
-    best = std::move(*sequence);
+/// in the state machine's logic therefore often shrinks further as a sequence. The whole run is tried too,
+/// because the cluster's shrinking may have removed commands that the shortest sequence needs.
+chaos_failure shrink_failure(const failed_trial& failed) {
+  auto best = shrink_trial(failed);
+  for (const auto& sequence : std::array{shrink_as_sequence(best), shrink_as_sequence(failed)})
+    if (sequence && sequence->run.size() < best.run.size())
+      best = *sequence;
   blame_nondeterminism(best.run, best.result);
   const auto path = create_trace_in_directory(best.run.plan.seed);
   if (!path.empty())

@@ -51,8 +51,8 @@ struct chaos_failure {
   std::string trace_file{}; ///< of the shrunk run; empty unless `TROUPE_TRACE_DIR` is set
 };
 
-/// Runs the state machine in random clusters, under random faults. Stops at the first run that fails, and
-/// shrinks it. Returns nullopt if all runs pass. Exceptions from the two functions propagate. If
+/// Runs the state machine in random clusters of nodes, under random faults. Stops at the first run that
+/// fails, and shrinks it. Returns nullopt if all runs pass. Exceptions from the two functions propagate. If
 /// `TROUPE_TRACE_DIR` is set, each run leaves a trace there, and so does the shrunk one.
 /// @throws usage_error if a function is missing, `runs` is 0, `keep` is malformed, or `test_cluster::submit`
 ///         rejects a command

@@ -6,15 +6,19 @@
 
 namespace troupe::testkit {
 
-namespace {
-
-void check_link(replica_id from, replica_id to, std::size_t replicas, call_name call = {}) {
+void network_links::check_link(replica_id from, replica_id to, const char* call) const {
   for (const auto id : {from, to})
-    if (!is_client(id))
-      check_replica(id, replicas, call);
+    if (is_client(id))
+      check_has_clients(call);
+    else
+      check_replica(id, replicas_, call);
 }
 
-} // namespace
+void network_links::check_has_clients(const char* call) const {
+  check_usage(has_clients_,
+              "a node's clients are in its own process; links to clients need wire_format::course_json",
+              call);
+}
 
 void network_links::set_quality(link_quality params) {
   check_quality(params);
@@ -24,12 +28,14 @@ void network_links::set_quality(link_quality params) {
 
 void network_links::set_client_quality(link_quality params) {
   check_quality(params);
+  if (params != link_quality{})
+    check_has_clients("set_client_quality");
   client_quality_ = params;
   notify_change();
 }
 
 void network_links::set_quality(replica_id from, replica_id to, std::optional<link_quality> params) {
-  check_link(from, to, replicas_);
+  check_link(from, to);
   if (params) {
     check_quality(*params);
     overrides_[{from, to}] = *params;
@@ -40,14 +46,14 @@ void network_links::set_quality(replica_id from, replica_id to, std::optional<li
 }
 
 link_quality network_links::quality(replica_id from, replica_id to) const {
-  check_link(from, to, replicas_);
+  check_link(from, to);
   if (const auto found = overrides_.find({from, to}); found != overrides_.end())
     return found->second;
   return is_client(from) || is_client(to) ? client_quality_ : quality_;
 }
 
 void network_links::cut_one_way(replica_id from, replica_id to) {
-  check_link(from, to, replicas_);
+  check_link(from, to);
   cuts_.emplace(from, to);
   notify_change();
 }
@@ -63,7 +69,7 @@ void network_links::partition(const std::vector<replica_id>& inside, const std::
   std::set<direction> added;
   for (const auto a : inside)
     for (const auto b : outside) {
-      check_link(a, b, replicas_, call);
+      check_link(a, b, call);
       if (std::ranges::find(inside, b) == inside.end())
         added.insert({direction{a, b}, direction{b, a}});
     }
@@ -73,7 +79,7 @@ void network_links::partition(const std::vector<replica_id>& inside, const std::
 }
 
 void network_links::heal_one_way(replica_id from, replica_id to) {
-  check_link(from, to, replicas_);
+  check_link(from, to);
   cuts_.erase({from, to});
   notify_change();
 }
@@ -104,12 +110,13 @@ void network_links::change_at_once(const std::function<void()>& changes) {
 }
 
 bool network_links::is_cut(replica_id from, replica_id to) const {
-  check_link(from, to, replicas_);
+  check_link(from, to);
   return cuts_.contains({from, to});
 }
 
 void network_links::hold(bool enabled, bool include_clients) {
-  check_usage(can_hold_, "the messages of servers cannot be held; delay them with set_quality");
+  check_usage(can_hold_,
+              "only the messages of wire_format::course_json can be held; delay others with set_quality");
   holding_ = enabled;
   holding_clients_ = enabled && include_clients;
 }

@@ -15,7 +15,8 @@
 
 namespace troupe::testkit {
 
-/// Properties of one direction of a link. Each duration is from 0 to one day.
+/// Properties of one direction of a link. Each duration is from 0 to one day. The connections of nodes hide
+/// duplicates and reordering, as TCP does, and turn a loss into a delay of 200 ms.
 struct link_quality {
   double loss = 0;      ///< drop probability, 0 to 1
   double duplicate = 0; ///< duplication probability, 0 to 1
@@ -25,6 +26,7 @@ struct link_quality {
   double spike_probability = 0; ///< probability of a latency spike
   duration max_spike{0};        ///< maximum extra latency of a spike
   std::uint64_t bandwidth = 0;  ///< bytes per second; 0: unlimited
+  bool operator==(const link_quality&) const = default;
 };
 
 /// The lowest client id.
@@ -40,7 +42,7 @@ class network_links {
 
   /// Sets the default for links between replicas.
   void set_quality(link_quality params);
-  /// Sets the default for links between replicas and clients.
+  /// Sets the default for links between replicas and clients. Throws for nodes, which have no such links.
   void set_client_quality(link_quality params);
   /// Overrides one direction of one link; nullopt restores the default.
   void set_quality(replica_id from, replica_id to, std::optional<link_quality> params);
@@ -70,7 +72,7 @@ class network_links {
     std::string bytes;
   };
   /// Begins or ends queuing messages in `held` instead of delivering them. Client traffic is exempt unless
-  /// `include_clients` is set. Throws for servers, whose connections must keep their order.
+  /// `include_clients` is set. Throws for nodes and servers, whose connections must keep their order.
   void hold(bool enabled, bool include_clients = true);
   /// Returns a copy of the queued messages, oldest first.
   std::vector<held_message> held() const { return held_; }
@@ -81,7 +83,8 @@ class network_links {
   void change_at_once(const std::function<void()>& changes);
 
  protected:
-  network_links(std::size_t replicas, bool can_hold) : replicas_(replicas), can_hold_(can_hold) {}
+  network_links(std::size_t replicas, bool can_hold, bool has_clients)
+      : replicas_(replicas), can_hold_(can_hold), has_clients_(has_clients) {}
   ~network_links() = default;
 
   bool holds(replica_id from, replica_id to) const {
@@ -102,9 +105,12 @@ class network_links {
 
  private:
   void notify_change() const;
+  void check_link(replica_id from, replica_id to, const char* call = __builtin_FUNCTION()) const;
+  void check_has_clients(const char* call) const;
 
   std::size_t replicas_;
   bool can_hold_;
+  bool has_clients_;
   bool holding_ = false;
   bool holding_clients_ = false;
 };

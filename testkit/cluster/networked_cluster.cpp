@@ -21,13 +21,15 @@ namespace {
 // RNG stream ids, distinct from those in virtual_cluster.cpp.
 constexpr std::uint64_t client_rng_stream = 103;
 constexpr std::uint64_t network_rng_stream = 104;
+constexpr std::uint64_t session_rng_stream = 105;
 
 /// A client's backoff after a `fail` reply.
 constexpr duration fail_backoff = std::chrono::milliseconds(100);
 
-replay::observation observation_of(const tracked_request& tracked) {
+replay::observation observation_of(const tracked_request& tracked, bool is_of_node) {
   replay::observation operation;
-  operation.id = {to_string(tracked.client), tracked.mid};
+  operation.id = {to_string(is_of_node ? tracked.last_target : tracked.client), tracked.mid};
+  operation.has_no_effect = tracked.outcome == outcome::no_effect;
   operation.command = tracked.command;
   operation.call_time = tracked.sent_at.since_start.count();
   if (tracked.replied_at) {
@@ -40,30 +42,42 @@ replay::observation observation_of(const tracked_request& tracked) {
 } // namespace
 
 networked_cluster::networked_cluster(cluster_setup options)
-    : replica_cluster({.replicas = options.replicas,
-                       .stored = std::move(options.stored),
-                       .committed = std::move(options.committed),
-                       .members = std::move(options.members),
-                       .seed = options.seed,
-                       .raft = options.raft,
-                       .clock_rates = std::move(options.clock_rates),
-                       .clock_offsets = std::move(options.clock_offsets),
-                       .storage_latency = options.storage_latency,
-                       .durable = options.durable,
-                       .recorder = options.recorder,
-                       .trace_file = std::move(options.trace_file)},
-                      {.router = options.router,
-                       .transport = options.transport,
-                       .make_state = options.make_state,
-                       .wire = options.wire}),
-      rng_(options.seed, client_rng_stream), raft_options_(options.raft),
+    : networked_cluster(for_nodes(std::move(options)), checked{}) {}
+
+networked_cluster::networked_cluster(cluster_setup options, checked)
+    : replica_cluster(
+          {.replicas = options.replicas,
+           .stored = std::move(options.stored),
+           .committed = std::move(options.committed),
+           .members = std::move(options.members),
+           .seed = options.seed,
+           .raft = options.raft,
+           .clock_rates = std::move(options.clock_rates),
+           .clock_offsets = std::move(options.clock_offsets),
+           .storage_latency = options.storage_latency,
+           .durable = options.durable,
+           .recorder = options.recorder,
+           .trace_file = std::move(options.trace_file),
+           .syncs_in_background = options.wire == wire_format::node},
+          {.router = options.router, .transport = options.transport, .make_state = options.make_state}),
+      runs_nodes_(options.wire == wire_format::node), request_timeout_(options.timeout),
+      max_call_time_(options.max_call_time), rng_(options.seed, client_rng_stream),
+      session_rng_(options.seed, session_rng_stream), raft_options_(options.raft),
       checks_datagrams_(options.wire == wire_format::course_json && !options.sends_any_command),
       machine_(settings().make_state()),
-      network_(options.replicas, virtual_network::traffic::datagrams, {options.seed, network_rng_stream},
+      network_(options.replicas,
+               runs_nodes_ ? virtual_network::traffic::streams_of_nodes : virtual_network::traffic::datagrams,
+               {options.seed, network_rng_stream},
                [this](replica_id, replica_id to, std::string bytes, instant when) {
-                 schedule_delivery(to, std::move(bytes), when);
+                 if (!runs_nodes_) // a connection delivers its frames itself
+                   schedule_delivery(to, std::move(bytes), when);
                }),
       invariant_(std::move(options.invariant)) {
+  check_usage(runs_nodes_ || options.wire == wire_format::course_json, "there is no such format",
+              "option wire");
+  check_usage(runs_nodes_ || (options.timeout == cluster_options{}.timeout &&
+                              options.max_call_time == cluster_options{}.max_call_time),
+              "a course replica has neither timeout nor max_call_time", "option wire");
   check_quality(options.network, "option network");
   check_quality(options.client_network, "option client_network");
   if (const auto& machine = *machine_; typeid(machine) != typeid(actors::key_value_store)) {
@@ -71,6 +85,10 @@ networked_cluster::networked_cluster(cluster_setup options)
     registration().report_crashes(options.description.empty() ? describe_run() : options.description);
   } else if (recorder() && serialize(*machine_) != serialize(*actors::make_key_value_store())) {
     trace_note("state_machine", "has initial keys"); // the tools would replay the log on an empty store
+  }
+  if (runs_nodes_) {
+    prepare_nodes();
+    found_cluster();
   }
   trace_links(network_);
   network_.change_at_once([&] {
@@ -89,7 +107,11 @@ networked_cluster::networked_cluster(cluster_setup options)
   start_all();
 }
 
-networked_cluster::~networked_cluster() { on_send(nullptr); }
+networked_cluster::~networked_cluster() {
+  on_send(nullptr);
+  on_delivery_status_ = nullptr;
+  tear_down(); // the processes of nodes refer to this object
+}
 
 trace::context networked_cluster::cause_of_held(std::uint64_t number) const {
   const auto found = held_causes_.find(number);
@@ -97,6 +119,7 @@ trace::context networked_cluster::cause_of_held(std::uint64_t number) const {
 }
 
 void networked_cluster::deliver(replica_id to, std::string bytes, instant when) {
+  require_course_json("the messages of nodes cannot be held or forged");
   const auto taken = taken_numbers_.find({to, bytes});
   deliver({taken == taken_numbers_.end() ? 0 : taken->second, no_replica, to, std::move(bytes)}, when);
 }
@@ -116,20 +139,14 @@ void networked_cluster::schedule_delivery(replica_id to, std::string bytes, inst
   if (!is_client(to))
     return replica_cluster::deliver(to, std::move(bytes), when);
   std::string error;
-  auto reply = parse_envelope(bytes, error);
+  auto reply = json::parse_envelope(bytes, error);
   check_usage(reply && reply->dst == to, "the bytes are not a reply to this client", "deliver");
   schedule_at(when, [this, parsed = std::move(*reply)] { on_reply(parsed); });
 }
 
-std::optional<json::envelope> networked_cluster::parse_envelope(std::string_view bytes,
-                                                                std::string& error) const {
-  return settings().wire == wire_format::binary ? binary::parse_envelope(bytes, error)
-                                                : json::parse_envelope(bytes, error);
-}
-
 void networked_cluster::route(replica_id from, std::string_view bytes) {
   std::string error;
-  const auto message = parse_envelope(bytes, error);
+  const auto message = json::parse_envelope(bytes, error);
   if (!message)
     return add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
   if (message->kind == json::message_kind::hello)
@@ -151,7 +168,7 @@ void networked_cluster::transmit(replica_id from, replica_id to, std::string_vie
 
 void networked_cluster::record_delivery_status(replica_id from, replica_id to, std::string_view bytes,
                                                delivery_status status) {
-  if (recorder()) {
+  if (recorder() && !runs_nodes_) { // a connection records its frames itself
     auto labels = labels_of(bytes);
     if (!is_client(from) && !is_client(to))
       labels.mid = labels.key = "";
@@ -183,7 +200,14 @@ std::string networked_cluster::mid_of(request_number request_no) { return fmt::f
 void networked_cluster::validate(const client_request& request, call_name call) const {
   const auto& cmd = request.command;
   check_usage(!cmd.empty(), "a command must have a name", call);
-  const auto bytes = raft::encoded_bytes(encode_request(request));
+  const auto sequence = runs_nodes_ ? std::optional(write_sequence{}) : std::nullopt;
+  const auto id =
+      runs_nodes_ ? actors::make_request_id({0}, {UINT64_MAX}, UINT64_MAX) : request.id; // the longest
+  const auto bytes = raft::encoded_bytes(encode_node_request({id, cmd, sequence}));
+  if (const auto payload = cmd.total_bytes() + cmd.size() * sizeof(std::uint32_t);
+      runs_nodes_ && payload > max_node_payload_bytes)
+    throw_usage_error(call, fmt::format("the command {} takes {} bytes, but a node's limit is {}",
+                                        quote(cmd[0]), payload, max_node_payload_bytes));
   const auto reject = [&](std::string_view option, std::size_t limit) {
     throw_usage_error(call, fmt::format("the command {} takes {} bytes, but raft.{} is {}", quote(cmd[0]),
                                         bytes, option, limit));
@@ -218,7 +242,8 @@ request_number networked_cluster::register_request(command cmd, replica_id clien
                        .retry = retry,
                        .sent_at = next_timestamp(),
                        .replied_at = {}});
-  by_mid_.emplace(requests_[request_no].mid, request_no);
+  if (!runs_nodes_) // a node chooses the MID
+    by_mid_.emplace(requests_[request_no].mid, request_no);
   return request_no;
 }
 
@@ -227,6 +252,8 @@ request_number networked_cluster::submit(command cmd, replica_id client, replica
   check_may_control(call);
   if (to != no_replica)
     find(to, call);
+  if (runs_nodes_)
+    return submit_to_node(std::move(cmd), client, to, retry, call);
   const auto request_no = register_request(std::move(cmd), client, retry, call);
   if (to == no_replica)
     to = leader_hints_.contains(client) ? leader_hints_[client] : random_replica();
@@ -253,6 +280,7 @@ void networked_cluster::try_send(request_number request_no, replica_id to) {
 }
 
 void networked_cluster::resend(request_number request_no, replica_id to) {
+  require_course_json("a node sends its requests again by itself");
   request(request_no, "resend");
   controlled_node(to);
   auto& tracked = requests_[request_no];
@@ -260,9 +288,8 @@ void networked_cluster::resend(request_number request_no, replica_id to) {
   tracked.last_target = to;
   const auto hint = leader_hints_.find(tracked.client);
   const auto leader = hint == leader_hints_.end() ? no_replica : hint->second;
-  const auto write_request =
-      settings().wire == wire_format::binary ? binary::write_request : json::write_request;
-  transmit(tracked.client, to, write_request({tracked.client, to, leader, tracked.mid}, tracked.command));
+  transmit(tracked.client, to,
+           json::write_request({tracked.client, to, leader, tracked.mid}, tracked.command));
   if (tracked.retry.retry_after > duration::zero())
     schedule_retry(request_no, tracked.retry.retry_after);
 }
@@ -288,6 +315,7 @@ void networked_cluster::on_reply(const json::envelope& reply) {
   case json::message_kind::ok:
     ++tracked.ok_replies;
     if (!tracked.replied_at) {
+      tracked.outcome = outcome::ok;
       tracked.replied_at = next_timestamp();
       tracked.reply = {reply.src, reply.value};
       if (recorder())
@@ -313,6 +341,8 @@ void networked_cluster::on_reply(const json::envelope& reply) {
 
 std::optional<std::string> networked_cluster::execute(command cmd, duration timeout, call_name call) {
   const auto deadline = deadline_after(timeout, call);
+  if (runs_nodes_)
+    return execute_at_node(cmd, deadline, call);
   const auto request_no = submit(std::move(cmd), first_client, no_replica, {}, call);
   if (!run_until([&] { return requests_[request_no].replied_at.has_value(); }, deadline))
     return std::nullopt;
@@ -327,6 +357,11 @@ bool networked_cluster::put(const std::string& key, const std::string& value) {
   return execute({"SET", key, value}, default_timeout, "put").has_value();
 }
 
+void networked_cluster::reconfigure(replica_id target, raft::configuration new_members) {
+  require_course_json("the members of a cluster of nodes are fixed");
+  replica_cluster::reconfigure(target, std::move(new_members));
+}
+
 // ---- verification
 
 history::operations networked_cluster::history() const {
@@ -336,7 +371,7 @@ history::operations networked_cluster::history() const {
     unmodelled.add(tracked.command);
   for (const auto& tracked : requests_) {
     auto operation = history::from_command(tracked.command);
-    if (!operation || unmodelled.contains(operation->key))
+    if (!operation || unmodelled.contains(operation->key) || tracked.outcome == outcome::no_effect)
       continue;
     operation->client = to_string(tracked.client);
     operation->id = tracked.mid;
@@ -385,13 +420,14 @@ std::vector<std::string> networked_cluster::find_violations_or_exception() {
 }
 
 std::vector<std::string> networked_cluster::find_violations(request_id& current) {
-  const auto& log = committed();
+  const auto log = executed_log();
   const bool is_replayable =
       std::count(log.begin(), log.end(), nullptr) == 0; // else a part is known only as a snapshot
   std::vector<replay::observation> observations;
-  std::ranges::transform(requests_, std::back_inserter(observations), observation_of);
+  for (const auto& tracked : requests_)
+    observations.push_back(observation_of(tracked, runs_nodes_));
   // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
-  if (is_replayable && settings().wire == wire_format::binary)
+  if (is_replayable && runs_nodes_)
     if (auto violation = replay::check_machine(observations, log, settings().make_state)) {
       auto result = violations();
       result.insert(result.begin(), trace_with_cause(std::move(violation->text), violation->request));
@@ -401,7 +437,8 @@ std::vector<std::string> networked_cluster::find_violations(request_id& current)
   auto result = violations();
   if (!is_replayable)
     return result;
-  if (auto violation = find_late_retry(current)) { // the replay would blame the replies that follow from it
+  // The replay would blame the replies that follow from these two.
+  if (auto violation = runs_nodes_ ? check_order_of_writes(log, current) : find_late_retry(current)) {
     result.insert(result.begin(), trace_with_cause(std::move(*violation), current));
     return result;
   }
@@ -410,7 +447,7 @@ std::vector<std::string> networked_cluster::find_violations(request_id& current)
   for (auto& violation : replay::check(observations, log, *replayed, &current))
     result.push_back(trace_with_cause(std::move(violation.text), violation.request));
   current = {};
-  if (auto violation = invariant_ ? find_broken_invariant(current) : std::nullopt)
+  if (auto violation = invariant_ ? find_broken_invariant(log, current) : std::nullopt)
     result.push_back(trace_with_cause(std::move(*violation), current));
   current = {};
   if (result.empty())
@@ -420,12 +457,13 @@ std::vector<std::string> networked_cluster::find_violations(request_id& current)
 }
 
 /// Replays the log, which has every state that a replica has had.
-std::optional<std::string> networked_cluster::find_broken_invariant(request_id& current) const {
+std::optional<std::string> networked_cluster::find_broken_invariant(const std::vector<raft::entry_ptr>& log,
+                                                                    request_id& current) const {
   const auto machine = settings().make_state();
   if (const auto error = invariant_(*machine))
     return "custom invariant: in the initial state: " + *error;
   std::set<request_id> applied;
-  for (const auto& entry : committed()) {
+  for (const auto& entry : log) {
     const auto request = decode_request(*entry);
     if (!request || !applied.insert(request->id).second)
       continue;
@@ -444,10 +482,7 @@ std::optional<std::string> networked_cluster::find_broken_invariant(request_id& 
 std::optional<std::string> networked_cluster::find_late_retry(request_id& current) const {
   if (requests_.size() <= actors::exactly_once::max_cached_per_client)
     return std::nullopt;
-  auto limits = settings().router;
-  if (settings().wire == wire_format::course_json)
-    limits = actors::for_course_protocol(limits);
-  actors::exactly_once replayed(settings().make_state, limits);
+  actors::exactly_once replayed(settings().make_state, actors::for_course_protocol(settings().router));
   std::set<request_id> applied;
   for (const auto& entry : committed()) {
     const auto request = decode_request(*entry);

@@ -1,5 +1,6 @@
 #pragma once
-// A replica_cluster with a network and clients: the implementation of test_cluster.
+// A replica_cluster with a network and clients: the implementation of test_cluster. It runs either course
+// replicas or nodes; networked_cluster_nodes.cpp has what is special about the latter.
 //
 // Unstable: this header, and those that it includes, may change in any release.
 
@@ -28,6 +29,8 @@ struct cluster_setup : cluster_options {
   std::string description{};
 };
 
+struct connection_medium;
+
 class networked_cluster : public replica_cluster {
  public:
   /// Starts all replicas. Throws `usage_error` for invalid options.
@@ -45,7 +48,12 @@ class networked_cluster : public replica_cluster {
   void deliver(const network_links::held_message& message, instant when);
   /// Removes a held message, and records its loss. Throws if it is not held.
   void drop(std::uint64_t number);
-  /// Returns the message id (MID) of the request with this number.
+  /// Makes a node's open connections discard what it sends, or what it is sent. Throws for course replicas.
+  void silence_connections(replica_id id, bool inbound);
+  bool runs_nodes() const { return runs_nodes_; }
+  /// Returns the committed entries, with a no-op in place of each write that the nodes have not executed.
+  std::vector<raft::entry_ptr> executed_log() const;
+  /// Returns the message id (MID) that a course replica's request with this number has.
   static std::string mid_of(request_number request_no);
   /// Returns the request with this MID, or null.
   const tracked_request* find_request(const std::string& mid) const;
@@ -58,6 +66,11 @@ class networked_cluster : public replica_cluster {
   void isolate(const std::vector<replica_id>& inside) { network_.isolate(inside, ids()); }
   void heal() { network_.heal(); }
   void deliver(replica_id to, std::string bytes, instant when);
+  replica_id elect(duration timeout = default_timeout);
+  void reset_connections(replica_id id);
+  void wipe(replica_id id) override;
+  void reconfigure(replica_id target, raft::configuration new_members);
+  node_status status(replica_id id) const;
 
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
                         retry_policy retry = {}, call_name call = "submit");
@@ -75,9 +88,32 @@ class networked_cluster : public replica_cluster {
  private:
   static constexpr duration default_timeout = std::chrono::seconds(30);
   using replica_cluster::on_send;
+  class simulated_node;
+  struct checked {};
+
+  networked_cluster(cluster_setup options, checked);
+
+  // ---- nodes
+  static raft::options raft_options_of_nodes(const raft::options& given);
+  static cluster_setup for_nodes(cluster_setup options);
+  void require_course_json(std::string_view what, call_name call = {}) const;
+  std::unique_ptr<node_process> make_process(virtual_node& node) override;
+  /// Null if the node is down.
+  simulated_node* node_at(replica_id id) const;
+  void prepare_nodes();
+  void empty_directory(virtual_node& node);
+  void found_cluster();
+  replica_id choose_node(replica_id client);
+  request_number submit_to_node(command cmd, replica_id client, replica_id to, retry_policy retry,
+                                call_name call);
+  std::optional<std::string> execute_at_node(const command& cmd, instant deadline, call_name call);
+  void trace_submission(request_number number, const std::string& mid);
+  void complete(request_number number, reply result);
+  void abandon(request_number number);
+  std::optional<std::string> check_order_of_writes(const std::vector<raft::entry_ptr>& log,
+                                                   request_id& current) const;
 
   void validate(const client_request& request, call_name call) const;
-  std::optional<json::envelope> parse_envelope(std::string_view bytes, std::string& error) const;
   void schedule_delivery(replica_id to, std::string bytes, instant when);
   trace::context cause_of_held(std::uint64_t number) const;
   void route(replica_id from, std::string_view bytes);
@@ -89,22 +125,26 @@ class networked_cluster : public replica_cluster {
   /// @param current  set to the request that a state machine is executing, so that an exception has a cause
   std::vector<std::string> find_violations(request_id& current);
   std::vector<std::string> find_violations_or_exception();
-  std::optional<std::string> find_broken_invariant(request_id& current) const;
+  std::optional<std::string> find_broken_invariant(const std::vector<raft::entry_ptr>& log,
+                                                   request_id& current) const;
   std::optional<std::string> find_late_retry(request_id& current) const;
   std::string trace_with_cause(std::string violation, const request_id& request);
   std::optional<std::string> compare_with_replay(state_machine& replayed);
   replica_id random_replica();
   instant next_timestamp();
 
-  random_source rng_;
+  bool runs_nodes_;
+  duration request_timeout_, max_call_time_; ///< of nodes
+  random_source rng_, session_rng_;
   raft::options raft_options_;
   bool checks_datagrams_;
   std::unique_ptr<state_machine> machine_; ///< stays in the initial state
   virtual_network network_;
+  std::shared_ptr<connection_medium> medium_; ///< of nodes
   virtual_network::status_hook on_delivery_status_;
   std::deque<tracked_request> requests_;
   std::map<std::string, request_number> by_mid_;
-  std::map<replica_id, replica_id> leader_hints_; ///< by client
+  std::map<replica_id, replica_id> leader_hints_; ///< by client: where it sends its next request
   instant last_timestamp_{};
   state_invariant invariant_;
   /// With a trace: the record of each request's reply, or else of its first sending. By MID.

@@ -13,20 +13,26 @@
 
 #include "actors/json/codec.hpp"
 #include "actors/replica.hpp"
-#include "testkit/cluster/binary_transport.hpp"
 #include "testkit/cluster/checkers/request_checker.hpp"
 #include "testkit/cluster/test_cluster.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
 namespace troupe::testkit {
 
+/// What a trace shows of a message; see trace::network_event. A field that the message lacks is empty.
+struct message_labels {
+  std::string from;
+  std::string type;
+  std::string mid;
+  std::string key;
+};
+
 struct replica_settings {
   actors::router_options router{.reply_overflow_bytes = 0}; ///< as in troupe-replica
-  json::limits transport{};                                 ///< for `course_json`
-  bool needs_hello = false;                                 ///< whether replicas send `hello` at startup
+  json::limits transport{};
+  bool needs_hello = false; ///< whether replicas send `hello` at startup
   /// Creates the replicated state machine.
   state_machine_factory make_state = actors::make_key_value_store;
-  wire_format wire = wire_format::course_json;
 };
 
 class replica_cluster : public virtual_cluster {
@@ -62,14 +68,17 @@ class replica_cluster : public virtual_cluster {
  protected:
   const replica_settings& settings() const { return settings_; }
   /// What a trace shows of an encoded message.
-  message_labels labels_of(std::string_view bytes) const;
+  static message_labels labels_of(std::string_view bytes);
   void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);
+  std::unique_ptr<node_process> make_process(virtual_node& node) override;
+  /// Each process must call these two.
+  void on_replica_started(const virtual_node& node, actors::replica& replica);
+  void check_idle(const virtual_node& node, const actors::replica& replica) const;
 
  private:
   class transport;
   class process;
 
-  std::unique_ptr<node_process> make_process(virtual_node& node) override;
   instant router_lease_expiry(const virtual_node& node) const override;
   json::directory directory_of(replica_id self) const;
 

@@ -49,6 +49,7 @@ void test_cluster::pause(replica_id id) { cluster_->pause(id); }
 void test_cluster::resume(replica_id id) { cluster_->resume(id); }
 
 void test_cluster::isolate(const std::vector<replica_id>& inside) { cluster_->isolate(inside); }
+void test_cluster::reset_connections(replica_id id) { cluster_->reset_connections(id); }
 void test_cluster::heal() { cluster_->heal(); }
 network_links& test_cluster::network() { return cluster_->network(); }
 void test_cluster::deliver(replica_id to, std::string bytes, instant when) {
@@ -97,6 +98,7 @@ void test_cluster::reconfigure(replica_id leader, raft::configuration new_member
 const std::vector<replica_id>& test_cluster::ids() const { return cluster_->ids(); }
 std::optional<replica_id> test_cluster::leader() const { return cluster_->leader(); }
 bool test_cluster::running(replica_id id) const { return cluster_->running(id); }
+node_status test_cluster::status(replica_id id) const { return cluster_->status(id); }
 bool test_cluster::paused(replica_id id) const { return cluster_->paused(id); }
 bool test_cluster::has_converged() const { return cluster_->has_converged(); }
 raft::configuration test_cluster::members(replica_id id) const { return cluster_->members(id); }

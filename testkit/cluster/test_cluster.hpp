@@ -9,6 +9,7 @@
 //   assert(cluster.get("colour") == "blue");  // runs until the next leader replies
 //   assert(cluster.verify().empty());         // no invariant violation, no wrong reply
 
+#include "actors/node/types.hpp"
 #include "actors/state/key_value_store.hpp"
 #include "actors/state/options.hpp"
 #include "protocol/raft/options.hpp"
@@ -38,50 +39,61 @@ namespace troupe::testkit {
 class networked_cluster;
 class virtual_disk;
 
-/// How replicas and clients encode their messages.
+/// What the replicas of a cluster are.
 enum class wire_format {
-  /// The protocol of troupe-replica. It carries only UTF-8, in datagrams of limited size, and no log time.
+  /// Each is a `troupe::node`, with its Raft options and its disk, on connections like TCP's. A request is
+  /// submitted at a node, which passes it on to the leader.
+  node,
+  /// Each is a troupe-replica. Its JSON carries only UTF-8, in datagrams of limited size, and no log time.
+  /// Its
+  /// clients are remote, and follow redirects.
   course_json,
-  /// Carries any bytes, and the log time. Replicas have the same limits as in an application's actor system.
-  binary,
 };
 
-/// The configuration of a `test_cluster`. No timeout or latency may be negative, or longer than a day.
+/// The configuration of a `test_cluster`. No timeout or latency may be negative, or longer than a day. Nodes
+/// refuse an option that is marked "course" unless it has its default value.
 struct cluster_options {
   std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
   std::uint64_t seed = 1;   ///< determines everything that is random
-  raft::options raft{};     ///< `raft.seed` is ignored
-  actors::router_options router{};
-  link_quality network{};        ///< between replicas
-  link_quality client_network{}; ///< between replicas and clients
-  /// The initial configuration. By default all replicas are voters.
+  /// `raft.seed` is ignored. Where a field has its default value, nodes take that of a real node instead.
+  /// Course: the leases and `commit_notice_delay`.
+  raft::options raft{};
+  actors::router_options router{}; ///< course: the limits on cached replies
+  link_quality network{};          ///< between replicas
+  link_quality client_network{};   ///< course: between replicas and clients
+  /// Course: the initial configuration. By default all replicas are voters.
   std::optional<raft::configuration> members{};
   std::vector<std::int64_t> clock_rates{}; ///< of the first replicas; see `set_clock_rate`
   std::vector<duration> clock_offsets{};   ///< of the first replicas; see `advance_clock`
   duration storage_latency{0};             ///< of all replicas; see `set_storage_latency`
   /// Writes the real log format to simulated disks, which lose unsynced data in a crash. Disk faults need it.
+  /// Nodes always have such disks.
   bool durable = false;
   /// Creates the state machine of a replica. Every call must return one in the same initial state.
   state_machine_factory make_state = actors::make_key_value_store;
-  wire_format wire = wire_format::binary;
+  wire_format wire = wire_format::node;
   /// Records a trace in this file, which is complete once the cluster is destroyed. It does not affect the
   /// run. The default is a new file in the directory `TROUPE_TRACE_DIR`, if that variable is set.
   std::string trace_file{};
   state_invariant invariant{}; ///< optional; `verify` checks it
+  /// Only for nodes; see `node_options`.
+  duration timeout = std::chrono::seconds(10);
+  duration max_call_time = std::chrono::seconds(10);
 };
 
-/// When a client repeats a request. Replicas apply it only once, unless so many writes lie in between that
-/// their replies exceed `router.reply_overflow_bytes`. `verify` then says so.
+/// When the client of a course replica repeats a request. Replicas apply it only once, unless so many writes
+/// lie in between that their replies exceed `router.reply_overflow_bytes`. `verify` then says so.
 struct retry_policy {
   /// After this long without a reply, the client resends it to a random replica. 0: never. Otherwise from 100
   /// us to one day.
   duration retry_after = std::chrono::seconds(2);
   std::size_t max_attempts = 1'000; ///< at least 1; includes redirects
+  bool operator==(const retry_policy&) const = default;
 };
 
 /// The reply to a request that has been executed.
 struct ok_reply {
-  replica_id src;                   ///< the replica that sent it
+  replica_id src;                   ///< the replica that sent it, or the node at which it was submitted
   std::optional<std::string> value; ///< the state machine's reply; `course_json` may omit it
 };
 
@@ -94,7 +106,11 @@ struct tracked_request {
   instant sent_at;                   ///< time of the first attempt
   std::optional<instant> replied_at; ///< time of the first `ok` reply
   std::optional<ok_reply> reply{};   ///< the first `ok` reply
-  replica_id last_target = no_replica;
+  /// Empty while it is pending. Only a node reports another one than `ok`: `unknown` also if the node
+  /// crashes.
+  std::optional<troupe::outcome> outcome{};
+  std::string problem{};               ///< why the outcome is not `ok`
+  replica_id last_target = no_replica; ///< for a node: the one at which it was submitted
   std::size_t attempts = 0;
   std::size_t ok_replies = 0;
   std::size_t redirects = 0;
@@ -117,7 +133,8 @@ class test_cluster {
  public:
   using options_type = cluster_options;
 
-  /// Starts all replicas. Throws if an option is invalid, or the trace file cannot be created.
+  /// Starts all replicas. Nodes have founded their cluster when it returns, but have no leader yet. Throws if
+  /// an option is invalid, or the trace file cannot be created.
   explicit test_cluster(cluster_options options = {});
   ~test_cluster();
   test_cluster(const test_cluster&) = delete;
@@ -136,7 +153,8 @@ class test_cluster {
   /// Runs until `condition` holds. Returns false if it does not by `deadline`.
   bool run_until(const std::function<bool()>& condition, instant deadline);
   /// Runs until a leader has committed an entry of its term, and a majority follows it. Returns it, or
-  /// `no_replica` after the timeout. Throws if `timeout` is negative.
+  /// `no_replica` after the timeout. The nodes that follow it get up to a second more to become ready. Throws
+  /// if `timeout` is negative.
   replica_id elect(duration timeout = std::chrono::seconds(30));
   /// Schedules a callback, which may use the cluster. One for a time that has passed is called as soon as the
   /// cluster runs. Callbacks for the same instant are called in order. If one runs the cluster, as `put`
@@ -146,20 +164,23 @@ class test_cluster {
 
   // ---- clients
 
-  /// Sets a key, and runs until that is acknowledged. Returns false after 30 s. Throws like `submit`.
+  /// Sets a key, and runs until that is acknowledged. Returns false like `execute`, and throws like `submit`.
   bool put(const std::string& key, const std::string& value);
   /// Reads a key, and runs until the reply arrives. Returns "" for a missing key, and nullopt after 30 s.
   /// Throws like `submit`.
   std::optional<std::string> get(const std::string& key);
   /// Submits a command, and runs until its reply arrives. Returns nullopt after the timeout; the command may
-  /// then still take effect. Throws like `submit`, and if `timeout` is negative.
+  /// then still take effect. With nodes, it returns nullopt as soon as the outcome of a write is `unknown`,
+  /// because another attempt could execute it twice. Throws like `submit`, and if `timeout` is negative.
   std::optional<std::string> execute(command cmd, duration timeout = std::chrono::seconds(30));
-  /// Sends a request without waiting. `to` defaults to the client's last known leader, else a random replica.
-  /// Throws if `client` is not from C000 to FFFE, if `retry` is invalid, and if the command is empty, larger
-  /// than `raft.max_uncommitted_bytes`, or does not fit the wire format.
+  /// Sends a request without waiting. With nodes, `to` defaults to one that runs and can reach the leader,
+  /// and stays the same for a client while that holds. Otherwise it defaults to the client's last known
+  /// leader. Throws if `client` is not from C000 to FFFE, if `retry` is invalid, and if the command is empty,
+  /// larger than `raft.max_uncommitted_bytes`, or does not fit the wire format. With nodes, it also throws if
+  /// `to` is down, or `retry` is not the default.
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
                         retry_policy retry = {});
-  /// Sends a request again, even if it has completed. Throws if there is no such request.
+  /// Sends a request again, even if it has completed. Throws if there is no such request, and for nodes.
   void resend(request_number number, replica_id to);
   /// Returns a request. The reference stays valid, and shows later replies. Throws if there is none.
   const tracked_request& request(request_number number) const;
@@ -191,9 +212,13 @@ class test_cluster {
   void isolate(const std::vector<replica_id>& inside);
   /// Restores all links that are cut.
   void heal();
+  /// Breaks all connections of a node, unless it is down, and loses what is in flight. It then connects
+  /// again. Throws for course replicas.
+  void reset_connections(replica_id id);
   /// Returns the links, to cut or degrade them, or to hold messages.
   network_links& network();
   /// Schedules the delivery of a held message to a replica or a client. A replica that is down loses it.
+  /// Throws for nodes.
   void deliver(replica_id to, std::string bytes, instant when);
 
   // ---- storage
@@ -201,8 +226,8 @@ class test_cluster {
   /// Delays the replica's writes; a crash during the delay loses them. Throws unless `latency` is from 0 to
   /// one day.
   void set_storage_latency(replica_id id, duration latency);
-  /// Erases a replica's storage. Raft assumes that this never happens, so violations may follow. Throws if
-  /// the replica is running.
+  /// Erases a replica's storage. The other nodes then refuse a node, which never counts as `running` again. A
+  /// course replica cannot tell, so violations may follow. Throws if the replica is running.
   void wipe(replica_id id);
   /// Fails one of the next disk operations (1: the next one), so that the replica stops itself. Throws if
   /// `operations` is 0. Without the option `durable`, it also throws unless `operations` is 1 and the replica
@@ -211,8 +236,8 @@ class test_cluster {
   /// Cancels the faults of `fail_write`, `crash_in_write` and `fail_reads` that have not occurred yet.
   void clear_disk_faults(replica_id id);
 
-  // ---- disks. All of these throw without the option `durable`. Faults belong to the disk, so `wipe` and
-  // `restore_disk` end them.
+  // ---- disks. For course replicas, all of these throw without the option `durable`. Faults belong to the
+  // disk, so `wipe` and `restore_disk` end them.
 
   /// Cuts the power just before one of the next disk operations (1: the next one). If the replica is down,
   /// counting begins at its next start. An earlier crash cancels this one. Throws if `operations` is 0.
@@ -253,7 +278,8 @@ class test_cluster {
   /// refuses: it must be the leader, and `to` another voter that it can reach.
   void transfer_leadership(replica_id from, replica_id to);
   /// Proposes a configuration; `with_role` builds one. Throws if `leader` is down or paused, or refuses: it
-  /// must be the leader, the previous change must be committed, and at most one voter may differ.
+  /// must be the leader, the previous change must be committed, and at most one voter may differ. Throws for
+  /// nodes, whose members are fixed.
   void reconfigure(replica_id leader, raft::configuration new_members);
 
   // ---- inspection
@@ -265,6 +291,8 @@ class test_cluster {
   /// Whether the replica is up, even if it is paused. One that has stopped itself goes down when the cluster
   /// next runs.
   bool running(replica_id id) const;
+  /// Returns what `node::status` would. Throws for course replicas.
+  node_status status(replica_id id) const;
   /// Whether the replica is paused.
   bool paused(replica_id id) const;
   /// Whether all replicas are running, and have committed their whole logs up to the same index.
@@ -288,9 +316,10 @@ class test_cluster {
 
   /// Returns the first 100 violations of Raft's invariants so far, as "invariant: details".
   const std::vector<std::string>& violations() const;
-  /// Compares the replicas with each other and the replies with the committed log, and checks that the state
-  /// machine is deterministic and its snapshots are complete. Returns all violations since the start. Throws
-  /// std::runtime_error if the trace file could not be written.
+  /// Compares the replicas with each other and the replies with the committed log, checks that the writes of
+  /// each node were executed once and in order, and that the state machine is deterministic and its snapshots
+  /// are complete. Returns all violations since the start. Throws std::runtime_error if the trace file could
+  /// not be written.
   std::vector<std::string> verify();
   /// Names the seed, and the trace file or the command that records one, for the message of a failed test.
   std::string describe_run() const;

@@ -313,6 +313,8 @@ class virtual_cluster {
   raft::options next_raft_options();
   void after_step(virtual_node& node, const raft::core& core, const raft::effects& effects);
   void check_message(const virtual_node& node, replica_id to, const peer_message& message);
+  /// Call when a process begins to run Raft after `make_process` has returned.
+  void on_actors_started(virtual_node& node);
   void run_until_idle();
   void emit_log(replica_id id, actors::log_level level, const std::string& text);
 

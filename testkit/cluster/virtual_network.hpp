@@ -30,16 +30,16 @@ class virtual_network final : public network_links {
   using status_hook =
       std::function<void(replica_id from, replica_id to, std::string_view bytes, delivery_status)>;
 
-  /// What the owner sends. Only datagrams can be held.
-  enum class traffic { datagrams, streams };
+  /// What the owner sends. Only datagrams can be held, and nodes have no links to clients.
+  enum class traffic { datagrams, streams, streams_of_nodes };
 
   virtual_network(std::size_t replicas, traffic kind, random_source rng, deliver_hook deliver)
-      : network_links(replicas, kind == traffic::datagrams), rng_(std::move(rng)),
-        deliver_(std::move(deliver)) {}
+      : network_links(replicas, kind == traffic::datagrams, kind != traffic::streams_of_nodes),
+        rng_(std::move(rng)), deliver_(std::move(deliver)) {}
   void on_delivery_status(status_hook hook) { on_status_ = std::move(hook); }
   void on_change(std::function<void()> hook) { on_change_ = std::move(hook); }
   void on_take(std::function<void(const held_message&)> hook) { on_take_ = std::move(hook); }
-  /// For the status hook: when the message's first copy arrives, or `never` if it is dropped or held.
+  /// During and after `send`: when the message's first copy arrives, or `never` if it is dropped or held.
   instant current_arrival() const { return current_arrival_; }
 
   /// Sends a message, subject to the faults of its link.

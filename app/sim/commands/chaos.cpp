@@ -2,6 +2,7 @@
 
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
+#include "testkit/cluster/chaos/target.hpp"
 
 #include <fmt/format.h>
 
@@ -15,18 +16,25 @@ struct in_process_chaos {
   bool durable = false;
   std::string history; ///< output path
   raft::replication_mode replication;
+  bool runs_nodes = false;
 };
 
 /// `chaos --replica`: anyone's replicas, as processes. Its runs and reports are those of scenarios.
 struct process_chaos {
   chaos_options shared;
   options scenario;
+  bool runs_nodes = false;
 };
 
 void check_faults(const in_process_chaos& given) {
   using testkit::chaos::fault_kind;
   for (const auto& name : given.shared.faults) {
     const auto kind = testkit::chaos::parse_fault_kind(name);
+    if (given.runs_nodes && !testkit::chaos::node_target().has_fault(kind))
+      throw usage_error(fmt::format("--faults {}: with --node, the faults are {}", name,
+                                    list_faults(testkit::chaos::node_target())));
+    if (given.runs_nodes)
+      continue;
     if (is_server_only(kind))
       throw app::server_tools_error("--faults " + name, "chaos");
     if ((kind == fault_kind::disk_error || kind == fault_kind::small_disk) && !given.durable)
@@ -39,6 +47,13 @@ int run_in_process(const CLI::App& command, const in_process_chaos& given, const
     if (command.count(name) > 0)
       throw usage_error(fmt::format("{} requires --replica", name));
   check_faults(given);
+  if (given.runs_nodes)
+    return run_chaos_session(given.shared,
+                             {.schedules = {.faults = {}, .target = &testkit::chaos::node_target()},
+                              .replay_arguments = " --node",
+                              .unanswered_label = "failed or unknown",
+                              .history = given.history,
+                              .runner = runner});
   chaos_subject replicas{.replication = given.replication,
                          .replay_arguments = fmt::format("{}{}", given.durable ? " --durable" : "",
                                                          app::replication_argument(given.replication)),
@@ -53,7 +68,8 @@ int run_in_process(const CLI::App& command, const in_process_chaos& given, const
 int run_with_processes(const CLI::App& command, process_chaos arguments) {
   constexpr std::size_t max_runs = 100'000;
   constexpr double max_seconds = 600;
-  auto& [given, opts] = arguments;
+  auto& given = arguments.shared;
+  auto& opts = arguments.scenario;
   validate_outputs(given, opts.history);
   for (const auto* name : {"--keep", "--shrink-reruns"})
     if (command.count(name) > 0)
@@ -99,14 +115,22 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
                   "Write the client history of a single run, for troupe-check history. Covers the keys that "
                   "are accessed only by get, put, append, cas and delete")
       ->type_name("FILE");
+  command
+      .add_flag("--node", parsed->runs_nodes,
+                "Run the replicas as troupe::node does: on connections, with disks, and with requests that "
+                "are submitted "
+                "at any node. Adds the faults stall, reconnect and silence")
+      ->excludes("--replica")
+      ->excludes("--replication");
   command.add_flag_callback("--server", [] { throw app::server_tools_error("--server", "chaos"); })
       ->group("");
   command.callback([&command, parsed, runner, &status] {
     const auto& given = parsed->scenario;
-    status = given.replica_argument.empty()
-                 ? run_in_process(command, {parsed->shared, given.durable, given.history, given.replication},
-                                  runner)
-                 : run_with_processes(command, *parsed);
+    status = given.replica_argument.empty() ? run_in_process(command,
+                                                             {parsed->shared, given.durable, given.history,
+                                                              given.replication, parsed->runs_nodes},
+                                                             runner)
+                                            : run_with_processes(command, *parsed);
   });
 }
 

@@ -313,8 +313,7 @@ class chaos_session {
 std::string list_faults(const testkit::chaos::target& target) {
   std::vector<std::string_view> names;
   for (std::size_t number = 0; number < testkit::chaos::fault_kind_count; ++number)
-    if (const auto kind = static_cast<testkit::chaos::fault_kind>(number);
-        target.is_server() || !is_server_only(kind))
+    if (const auto kind = static_cast<testkit::chaos::fault_kind>(number); target.has_fault(kind))
       names.push_back(to_string(kind));
   return fmt::format("{}", fmt::join(names, ", "));
 }

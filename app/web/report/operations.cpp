@@ -53,6 +53,7 @@ class collector {
         std::any_of(timeline.records().begin(), timeline.records().end(), [](const trace_record& record) {
           return record.kind == event_kind::network && !record.mid.empty();
         });
+    has_nodes_ = std::ranges::count(timeline.records(), "submitted", &trace_record::type) > 0;
   }
 
   std::vector<operation> collect() {
@@ -159,7 +160,8 @@ class collector {
     const bool is_reply = trace::is_client_id(record.to);
     if (!is_reply && !trace::is_client_id(record.from))
       return; // replicas may use MIDs among themselves
-    auto& op = find_or_add(is_reply ? record.to : record.from, record.mid, record.begin);
+    // In the id of a node's request, the client is that node.
+    auto& op = find_or_add(is_reply != has_nodes_ ? record.to : record.from, record.mid, record.begin);
     if (tables_.is_foreign)
       return is_reply ? on_foreign_reply(op, record) : on_foreign_request(op, record);
     if (op.kind.empty() && !is_reply) { // a replica's record may add details later
@@ -260,6 +262,7 @@ class collector {
   const trace::timeline& timeline_;
   const tables& tables_;
   bool has_client_events_ = false;
+  bool has_nodes_ = false;
   std::vector<operation> operations_;
   std::map<std::pair<std::string, std::string>, std::size_t> positions_;
   operation_ids replied_;

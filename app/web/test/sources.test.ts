@@ -1,5 +1,5 @@
-// Crosses every source of traces with every tool. Each run has a put, a redirect, a partition and a dead leader, and
-// the tools must agree on them.
+// Crosses every source of traces with every tool. Each run has a put, a dead leader, and if it can a redirect and a
+// partition. The tools must agree on them.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -35,20 +35,35 @@ function deadLeader(files: string): (Period & { event: string }) | undefined {
     ends.filter(([, time, id]) => id === period.leader && Math.abs(Number(time) * 1e9 - period.to!) < 1e3).map((end) => ({ ...period, event: end[3] })))[0];
 }
 
-/** Random runs need not have all four things, so this takes the first one that does. */
-function eventful(files: string[]): string {
-  const found = files.find((file) => ["client_redirect", '"partitioned"'].every((word) => read(file).includes(word)) && deadLeader(file));
+/** Random runs need not have all these things, so this takes the first one that does. */
+function eventful(files: string[], words = ["client_redirect", '"partitioned"']): string {
+  const found = files.find((file) => words.every((word) => read(file).includes(word)) && deadLeader(file));
   assert.ok(found, "no run has a redirect, a partition and a dead leader");
   return found;
 }
 
 const replicaFiles = () => readdirSync(cwd).filter((name) => name.startsWith("real.0"));
 
+const nodeFiles = () => readdirSync(cwd).filter((name) => name.startsWith("node.0"));
+
+/** Copies the files of real nodes as if each were from another machine, whose clock began 1,000 s after the previous one. */
+function onOtherMachines(): string {
+  nodeFiles().forEach((name, n) => {
+    const shifted = read(name).replace(/"(began|at|sent|begin|end)":(\d+)/g, (_, field, time) => `"${field}":${BigInt(time) + BigInt(n * 1e12)}`);
+    writeFileSync(join(cwd, `apart.${n}`), shifted.replace('"clock":"', `"clock":"${n}`));
+  });
+  return "apart.*";
+}
+
 interface Source {
   record(): string;
   /** Only a simulator knows why messages are lost. */
   lacksFaults?: boolean;
   isIncomplete?: boolean;
+  /** A node forwards a request to the leader, so it is redirected only if that has just changed. */
+  lacksRedirects?: boolean;
+  /** Nothing cuts the nodes' connections, and their leader hands over before it ends. */
+  isUndisturbed?: boolean;
 }
 
 const sources: Record<string, Source> = {
@@ -76,8 +91,10 @@ const sources: Record<string, Source> = {
   },
   "a drill": { record: () => (shell("troupe-sim drill drill.txt --trace drill"), "drill") },
   "test_cluster": { record: () => (shell("user_tests -tc=option"), "option.jsonl") },
-  "the doctest fixture": { record: () => (shell("TROUPE_TRACE_DIR=fixture user_tests -tc=fixture"), "fixture/*") },
-  "run_chaos": { record: () => (shell("TROUPE_TRACE_DIR=runs user_tests -tc=chaos"), eventful(readdirSync(join(cwd, "runs")).map((name) => `runs/${name}`))) },
+  "the doctest fixture": { record: () => (shell("TROUPE_TRACE_DIR=fixture user_tests -tc=fixture"), "fixture/*"), lacksRedirects: true },
+  "real nodes": { record: () => "node.0*", lacksRedirects: true, isUndisturbed: true },
+  "real nodes with different clocks": { record: onOtherMachines, lacksRedirects: true, isUndisturbed: true },
+  "run_chaos": { record: () => (shell("TROUPE_TRACE_DIR=runs user_tests -tc=chaos"), eventful(readdirSync(join(cwd, "runs")).map((name) => `runs/${name}`), ['"partitioned"'])), lacksRedirects: true },
 };
 
 let browser: Browser;
@@ -88,6 +105,7 @@ before(async () => {
   writeFileSync(join(cwd, "drill.txt"), ["start 3 replicas", "elect 1", "run 1 s", "client A puts x=1 at 2", "client B puts x=2 at 1", "run 1 s",
     "cut 3 from 1 2", "run 1 s", "heal", "wait 400 ms", "drop all", "crash 1", "run 5 s"].join("\n"));
   shell("troupe-sim --real faults.json --seed 1 --trace real", [0, 1]); // the grade depends on the machine's load
+  shell(`TROUPE_TRACE=node test_node "-tc=*write is there after the leader has gone"`);
   browser = await openBrowser();
 });
 
@@ -114,7 +132,7 @@ function checkPut({ files, page, events, shown }: Reading): void {
 }
 
 function checkRedirect({ files, page, events, shown }: Reading): void {
-  const redirects = [...shown.matchAll(/send_reply reply={type=client_redirect id={client=\w+ MID=(\w+)} leader=(\w+)/g)];
+  const redirects = [...shown.matchAll(/send_reply reply={type=client_redirect id={client=\w+ MID=([\w-]+)} leader=(\w+)/g)];
   assert.equal(events.filter((e) => e.name === "send_reply client_redirect").length, redirects.length);
   assert.equal(page.operations.all.flatMap((op) => op.attempts).filter((a) => a.step === Step.redirected).length, redirects.length);
   const [, mid, leader] = redirects[0];
@@ -147,13 +165,28 @@ for (const [name, source] of Object.entries(sources))
   test(`all tools agree on a trace of ${name}`, async () => {
     const reading = await readAll(source.record());
     checkPut(reading);
-    checkRedirect(reading);
-    checkPartition(reading, source);
-    await checkDeadLeader(reading);
+    if (!source.lacksRedirects) checkRedirect(reading);
+    if (source.isUndisturbed) {
+      assert.equal(reading.shown.match(/ exit: the node was destroyed/g)!.length, 3);
+    } else {
+      checkPartition(reading, source);
+      await checkDeadLeader(reading);
+    }
     assert.match(shell(`troupe-check trace ${reading.files}`, [source.isIncomplete ? 2 : 0]), /no Raft invariant violated/);
     assert.match(reading.page.header.verdict.summary, source.isIncomplete ? /not checked/ : /operations linearizable/);
     if (!source.isIncomplete) shell("troupe-check history history");
   });
+
+test("explain follows a write from a follower's submit through the leader and back, also if the clocks differ", () => {
+  const [, follower, mid] = /"id":\{"client":"(\w+)","MID":"([\w-]+)"\},"command":\["SET"/.exec(read(nodeFiles()[0]))!;
+  for (const files of ["node.0*", onOtherMachines()]) {
+    const explained = shell(`troupe-trace explain ${mid} ${files}`);
+    const [, leader] = /(\w{4})\/network +send_reply reply={type=client_ok/.exec(explained)!;
+    const steps = [`${follower}/network +submitted`, `${leader}/network +from_node`, `${leader}/router +committed`, `${follower}/network +from_node`];
+    assert.notEqual(leader, follower);
+    assert.match(explained, new RegExp(`causal path to client_ok.*${steps.join(".*")}`, "s"));
+  }
+});
 
 test("the replicas' files show no more losses than messages that the simulator has not delivered", () => {
   const count = (outcome: string, link: Record<string, number> = {}) => Object.entries(link).reduce((sum, [name, n]) => sum + (name.endsWith(outcome) ? n : 0), 0);

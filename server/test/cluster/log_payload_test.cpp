@@ -32,7 +32,7 @@ const std::vector<operation> all_operations{
                     register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}},
                     access_denied{denial_reason::key, denial_context::lua, "k", "user"}},
                    ":1\r\n"},
-    open_session{{1}, "alpha", "old", 3},
+    cluster::open_session{{1}, "alpha", "old", 3},
     add_member{"beta", "host:2", 3, {4}, 5, "session"},
     replace_member{{2}, "host:2"},
     update_address{{2}, "host:3"},

@@ -7,6 +7,8 @@ namespace troupe::test::cluster_cluster_test {
 
 using namespace std::chrono_literals;
 
+constexpr auto course = testkit::wire_format::course_json;
+
 namespace {
 
 const std::vector<std::string> no_violations;
@@ -14,24 +16,25 @@ const std::vector<std::string> no_violations;
 } // namespace
 
 TEST_CASE("cluster: writes are readable after failover") {
-  for (std::size_t replicas : {1u, 2u, 3u, 5u, 21u}) {
-    testkit::test_cluster cluster({.replicas = replicas, .seed = replicas});
-    REQUIRE(cluster.elect() != no_replica);
-    CHECK(cluster.put("colour", "blue"));
-    if (replicas > 2) {
-      CHECK(cluster.crash_leader() != no_replica);
-      CHECK(cluster.get("colour") == "blue");
+  for (const auto wire : {testkit::wire_format::node, course})
+    for (std::size_t replicas : {1u, 2u, 3u, 5u, 21u}) {
+      testkit::test_cluster cluster({.replicas = replicas, .seed = replicas, .wire = wire});
+      REQUIRE(cluster.elect() != no_replica);
+      CHECK(cluster.put("colour", "blue"));
+      if (replicas > 2) {
+        CHECK(cluster.crash_leader() != no_replica);
+        CHECK(cluster.get("colour") == "blue");
+      }
+      CHECK(cluster.execute(command{"APPEND", "colour", "ish"}).has_value());
+      CHECK(cluster.get("colour") == "blueish");
+      CHECK(cluster.execute(command{"CAS", "colour", "red", "green"}).value() == "blueish");
+      CHECK(cluster.verify() == no_violations);
     }
-    CHECK(cluster.execute(command{"APPEND", "colour", "ish"}).has_value());
-    CHECK(cluster.get("colour") == "blueish");
-    CHECK(cluster.execute(command{"CAS", "colour", "red", "green"}).value() == "blueish");
-    CHECK(cluster.verify() == no_violations);
-  }
 }
 
 TEST_CASE("cluster: a request is retried until it completes, and applied once") {
   testkit::test_cluster cluster(
-      {.replicas = 3, .seed = 4, .client_network = {.loss = 0.5, .duplicate = 0.3}});
+      {.replicas = 3, .seed = 4, .client_network = {.loss = 0.5, .duplicate = 0.3}, .wire = course});
   cluster.elect();
   for (int i = 0; i < 50; ++i)
     CHECK(cluster.execute(command{"APPEND", "key", "x"}, 5min).has_value());
@@ -68,7 +71,8 @@ TEST_CASE("cluster: duplicated, delayed and reordered messages are tolerated") {
       {.replicas = 3,
        .seed = 6,
        .network = {.loss = 0.1, .duplicate = 0.5, .jitter = 3ms, .spike_probability = 0.2, .max_spike = 2s},
-       .client_network = {.duplicate = 0.5, .jitter = 30ms}});
+       .client_network = {.duplicate = 0.5, .jitter = 30ms},
+       .wire = course});
   cluster.elect();
   for (int i = 0; i < 200; ++i)
     CHECK(cluster.execute(command{"APPEND", "key", "x"}).has_value());
@@ -87,7 +91,7 @@ TEST_CASE("cluster: limited bandwidth delays large messages") {
 }
 
 TEST_CASE("cluster: held messages are only delivered manually") {
-  testkit::test_cluster cluster({.replicas = 3, .seed = 8});
+  testkit::test_cluster cluster({.replicas = 3, .seed = 8, .wire = course});
   const auto leader = cluster.elect();
   cluster.network().hold(true);
   const auto request_no = cluster.submit(command{"SET", "k", "v"}, testkit::first_client, leader);
@@ -101,7 +105,7 @@ TEST_CASE("cluster: held messages are only delivered manually") {
 }
 
 TEST_CASE("cluster: a paused replica drops messages when its socket buffer is full") {
-  testkit::test_cluster cluster({.replicas = 3, .seed = 9});
+  testkit::test_cluster cluster({.replicas = 3, .seed = 9, .wire = course});
   const auto leader = cluster.elect();
   cluster.pause(leader);
   std::vector<testkit::request_number> submitted;
@@ -121,7 +125,8 @@ TEST_CASE("cluster: a paused replica drops messages when its socket buffer is fu
 
 TEST_CASE("cluster: clock drift within the lease margin is safe") {
   // A 900 ms lease and 1,000 ms of leader stickiness allow 10 % of relative drift.
-  testkit::test_cluster cluster({.replicas = 3, .seed = 10, .clock_rates = {950'000, 1'000'000, 1'050'000}});
+  testkit::test_cluster cluster(
+      {.replicas = 3, .seed = 10, .clock_rates = {950'000, 1'000'000, 1'050'000}, .wire = course});
   for (int round = 0; round < 20; ++round) {
     const auto leader = cluster.elect();
     REQUIRE(leader != no_replica);
@@ -140,7 +145,7 @@ TEST_CASE("cluster: clock drift within the lease margin is safe") {
 }
 
 TEST_CASE("cluster: the lease checker detects drift beyond the lease margin") {
-  testkit::test_cluster cluster({.replicas = 3, .seed = 11});
+  testkit::test_cluster cluster({.replicas = 3, .seed = 11, .wire = course});
   const auto leader = cluster.elect();
   CHECK(cluster.put("k", "old"));
   cluster.set_clock_rate(leader, 100'000); // at a tenth of the true rate, the lease lasts 9 s

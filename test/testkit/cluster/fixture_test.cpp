@@ -11,7 +11,10 @@ TEST_CASE_FIXTURE(testkit::cluster_fixture<5>, "fixture: a crashed leader is rep
   CHECK(get("k") == "v");
 }
 
-using three_replica_fixture = testkit::cluster_fixture<3, 11>;
+/// Only course replicas have leases.
+struct three_replica_fixture : testkit::cluster_fixture<3, 11> {
+  three_replica_fixture() : cluster_fixture({.wire = testkit::wire_format::course_json}) {}
+};
 
 TEST_CASE_FIXTURE(three_replica_fixture, "fixture: an expected violation does not fail the test") {
   const auto leader = elect();

@@ -22,6 +22,9 @@ class replica_caller : public random_caller {
     TROUPE_RANDOM_CALL(cluster_, execute, any_command(), span());
     TROUPE_RANDOM_CALL(cluster_, submit, any_command(), is_odd() ? id() : replica_id{0xC001}, id(),
                        {span(), number()});
+    TROUPE_RANDOM_CALL(cluster_, submit, any_command(), {0xC001}, is_odd() ? no_replica : id());
+    TROUPE_RANDOM_CALL(cluster_, reset_connections, id());
+    TROUPE_RANDOM_CALL(cluster_, status, id());
     TROUPE_RANDOM_CALL(cluster_, resend, number() - 1, id());
     TROUPE_RANDOM_CALL(cluster_, request, number() - 1);
     TROUPE_RANDOM_CALL(cluster_, value, id(), text());
@@ -42,6 +45,9 @@ class replica_caller : public random_caller {
  private:
   testkit::cluster_options random_options() {
     auto options = common_options<testkit::cluster_options>();
+    options.wire = one_of({testkit::wire_format::node, testkit::wire_format::course_json});
+    vary(options.timeout, span());
+    vary(options.max_call_time, span());
     options.durable = rng_.bernoulli(0.7);
     options.router.snapshot_after_bytes = one_of<std::size_t>({0, 1, 1 << 20});
     vary(options.members, raft::configuration{some_ids(), some_ids()});
@@ -79,13 +85,18 @@ struct misused_cluster : test_cluster {
   }
 };
 
+struct misused_course_cluster : misused_cluster {
+  explicit misused_course_cluster(bool durable = false)
+      : misused_cluster({.durable = durable, .wire = testkit::wire_format::course_json}) {}
+};
+
 } // namespace
 
 TEST_CASE("misuse: random calls neither crash nor hang, and a refused one has no effect") {
-  random_caller::check_seeds<replica_caller>(200);
+  random_caller::check_seeds<replica_caller>(300);
 }
 
-TEST_CASE_FIXTURE(misused_cluster, "misuse: a disk fault without disks names the option") {
+TEST_CASE_FIXTURE(misused_course_cluster, "misuse: a disk fault without disks names the option") {
   const doctest::Contains option("set the option durable");
   CHECK_THROWS_WITH_AS(copy_disk({0}), option, usage_error);
   CHECK_THROWS_WITH_AS(flip_bit({0}, 1), option, usage_error);
@@ -100,7 +111,7 @@ TEST_CASE_FIXTURE(misused_cluster, "misuse: an unknown id is reported with the c
 }
 
 TEST_CASE("misuse: a fault that cannot happen is not skipped silently") {
-  misused_cluster cluster({.durable = true});
+  misused_course_cluster cluster(true);
   CHECK_THROWS_AS(cluster.crash_leader(), usage_error);
   CHECK_THROWS_WITH(cluster.transfer_leadership({0}, {1}),
                     "transfer_leadership: 0000 refuses: only a leader can transfer leadership");
@@ -172,7 +183,7 @@ TEST_CASE("misuse: callbacks that run the cluster inside each other throw before
 }
 
 TEST_CASE("misuse: a command must fit the course's datagrams after escaping") {
-  misused_cluster cluster({.wire = testkit::wire_format::course_json});
+  misused_course_cluster cluster;
   CHECK_THROWS_WITH(cluster.put("k", std::string(30'000, '\1')), doctest::Contains("put: request too large"));
 }
 
@@ -188,7 +199,7 @@ TEST_CASE("misuse: run_chaos checks its options, and the helpers their arguments
   CHECK_THROWS_AS(command{"GET"}[1], std::out_of_range);
 }
 
-TEST_CASE_FIXTURE(misused_cluster, "cluster: a held reply can be delivered to its client") {
+TEST_CASE_FIXTURE(misused_course_cluster, "cluster: a held reply can be delivered to its client") {
   elect();
   network().hold(true);
   const auto& pending = request(submit({"SET", "k", "v"}));

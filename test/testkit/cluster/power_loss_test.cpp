@@ -44,7 +44,8 @@ TEST_CASE("pitfall 2: a power loss during an election never causes a second vote
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
       CAPTURE(seed);
       CAPTURE(operations);
-      testkit::test_cluster cluster({.replicas = 3, .seed = seed, .durable = true});
+      testkit::test_cluster cluster(
+          {.replicas = 3, .seed = seed, .durable = true, .wire = testkit::wire_format::course_json});
       for (auto id : cluster.ids())
         cluster.crash_in_write(id, operations + id.value);
       for (int i = 0; i < 30; ++i) {
@@ -93,8 +94,11 @@ TEST_CASE("pitfall 18: snapshot installation is atomic under power loss") {
     for (std::uint64_t seed = 1; seed <= 3; ++seed) {
       CAPTURE(seed);
       CAPTURE(operations);
-      testkit::test_cluster cluster(
-          {.replicas = 3, .seed = seed, .router = {.snapshot_after_bytes = 3}, .durable = true});
+      testkit::test_cluster cluster({.replicas = 3,
+                                     .seed = seed,
+                                     .router = {.snapshot_after_bytes = 3},
+                                     .durable = true,
+                                     .wire = testkit::wire_format::course_json});
       const auto leader = cluster.elect();
       const auto follower = other_than(cluster.ids(), {leader});
       CHECK(cluster.put("first", "value"));
@@ -127,7 +131,8 @@ TEST_CASE("pitfall 18: entries after a local snapshot survive a restart") {
                                    .seed = seed,
                                    .router = {.snapshot_after_bytes = 3},
                                    .storage_latency = 1ms,
-                                   .durable = true});
+                                   .durable = true,
+                                   .wire = testkit::wire_format::course_json});
     CHECK(cluster.elect() != no_replica);
     for (int i = 0; i < 50; ++i) {
       cluster.submit(command{"SET", "key" + std::to_string(i), std::string(60, 'v')},
@@ -155,8 +160,11 @@ TEST_CASE("pitfall 18: entries discarded by an installed snapshot do not reappea
   std::size_t hits = 0;
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
-    testkit::test_cluster cluster(
-        {.replicas = 3, .seed = seed, .router = {.snapshot_after_bytes = 2'000}, .durable = true});
+    testkit::test_cluster cluster({.replicas = 3,
+                                   .seed = seed,
+                                   .router = {.snapshot_after_bytes = 2'000},
+                                   .durable = true,
+                                   .wire = testkit::wire_format::course_json});
     const auto old_leader = cluster.elect();
     CHECK(cluster.put("first", "value"));
     cluster.isolate({old_leader});

@@ -68,7 +68,15 @@ std::string all_bytes(std::size_t size) {
   return bytes;
 }
 
-enum class defect { none, global_counter, unsaved_counter, unloaded_counter, mutating_read, throws };
+enum class defect {
+  none,
+  global_counter,
+  unsaved_counter,
+  unloaded_counter,
+  mutating_read,
+  throws,
+  read_throws
+};
 
 /// ACQUIRE name returns a fencing token, or "busy" for a second after that. TOKEN name reads the token.
 template <defect Defect>
@@ -78,6 +86,8 @@ struct leases : small_state_machine<leases<Defect>> {
     if (Defect == defect::mutating_read)
       ++last_token;
     const auto found = held.find(std::string(cmd[1]));
+    if (Defect == defect::read_throws && found == held.end())
+      throw std::runtime_error("no such lease");
     const bool is_held = found != held.end() && std::cmp_less(now.ms, found->second.expiry_ms);
     return is_held ? std::to_string(found->second.token) : "";
   }
@@ -372,14 +382,18 @@ TEST_CASE("state machine: log time does not go back under a leader that got it f
   const auto leader = cluster.elect();
   const replica_id late{static_cast<std::uint16_t>((leader.value + 1) % 3)};
   cluster.crash(late);
+  cluster.set_clock_skew(late, -1h);
+  cluster.start(late); // now, because the entry of its new session must not follow the snapshot
+  cluster.run_for(2s);
+  cluster.isolate({late});
   cluster.run_for(10s);
   for (int i = 0; i < 20; ++i)
     cluster.execute({"TIME"});
   const auto last =
       std::stoll(cluster.execute({"TIME", std::string(10'000, 'x')}).value()); // forces a snapshot
-  cluster.set_clock_skew(late, -1h);
-  cluster.start(late);
-  cluster.run_for(2s);
+  cluster.run_for(1s);
+  cluster.heal();
+  cluster.run_for(5s);
   REQUIRE(cluster.core(late).log().base_index() == cluster.core(leader).log().last_index());
   cluster.transfer_leadership(leader, late);
   cluster.run_for(1s);
@@ -393,7 +407,8 @@ TEST_CASE("state machine: the context has the entry's index and term, and the re
   testkit::test_cluster cluster({.make_state = make<context_echo>});
   const auto& core = cluster.core(cluster.elect());
   const auto reply = cluster.execute({"CONTEXT"});
-  CHECK(reply == fmt::format("{} {} C000 M0", core.log().last_index().value, core.term().value));
+  CHECK(reply == fmt::format("{} {} {} {}", core.log().last_index().value, core.term().value,
+                             to_string(cluster.request(0).last_target), cluster.request(0).mid));
 }
 
 // ---- bytes
@@ -426,14 +441,17 @@ TEST_CASE("state machine: a retried write gets its large reply, also after a res
   const auto leader = cluster.elect();
   const auto large = all_bytes(100'000);
   cluster.execute({"SWAP", large});
-  cluster.network().cut_one_way(leader, testkit::first_client);
-  const auto swap = cluster.submit({"SWAP", all_bytes(200'000)});
-  cluster.run_for(1s);
+  const replica_id origin{static_cast<std::uint16_t>((leader.value + 1) % 3)};
+  cluster.network().cut_one_way(leader, origin);
+  const auto swap = cluster.submit({"SWAP", all_bytes(200'000)}, testkit::first_client, origin);
+  cluster.run_for(500ms);
   REQUIRE_FALSE(cluster.request(swap).replied_at);
-  for (const auto id : cluster.ids()) {
-    cluster.crash(id);
-    cluster.start(id);
-  }
+  for (const auto id : cluster.ids())
+    if (id != origin) {
+      REQUIRE(cluster.core(id).log().last_index() == cluster.internals().stored(id).snapshot_index());
+      cluster.crash(id);
+      cluster.start(id);
+    }
   cluster.heal();
   cluster.run_for(10s);
   CHECK((cluster.request(swap).reply.value().value == large));
@@ -444,10 +462,10 @@ TEST_CASE("state machine: a command that cannot be replicated is rejected at onc
   testkit::test_cluster cluster({.raft = {.max_uncommitted_bytes = 100'000}, .make_state = make<cell>});
   CHECK_THROWS_WITH_AS(cluster.execute({}), "execute: a command must have a name", std::invalid_argument);
   CHECK_THROWS_WITH_AS(
-      cluster.execute({"SWAP", std::string(99'939, 'x')}),
+      cluster.execute({"SWAP", std::string(99'887, 'x')}),
       R"(execute: the command "SWAP" takes 100001 bytes, but raft.max_uncommitted_bytes is 100000)",
       std::invalid_argument);
-  CHECK(cluster.execute({"SWAP", std::string(99'938, 'x')}) == "");
+  CHECK(cluster.execute({"SWAP", std::string(99'886, 'x')}) == "");
   CHECK(cluster.verify() == no_violations);
 }
 
@@ -461,17 +479,18 @@ TEST_CASE("state machine: a command above a lower limit on entries is rejected a
 // ---- retries
 
 TEST_CASE("state machine: a write is applied once, though many writes or clients precede its retry") {
-  for (const auto wire : {testkit::wire_format::binary, testkit::wire_format::course_json})
-    for (const auto& [writes, clients] : {std::pair{1'100U, 1U}, {3'000U, 1U}, {10'100U, 10'100U}}) {
-      testkit::test_cluster cluster({.router = {.snapshot_after_bytes = 1}, .wire = wire});
-      retry_append_late(cluster, writes, clients);
-      CHECK(cluster.get("k") == "x");
-      CHECK(cluster.verify() == no_violations);
-    }
+  for (const auto& [writes, clients] : {std::pair{1'100U, 1U}, {3'000U, 1U}, {10'100U, 10'100U}}) {
+    testkit::test_cluster cluster(
+        {.router = {.snapshot_after_bytes = 1}, .wire = testkit::wire_format::course_json});
+    retry_append_late(cluster, writes, clients);
+    CHECK(cluster.get("k") == "x");
+    CHECK(cluster.verify() == no_violations);
+  }
 }
 
 TEST_CASE("state machine: verify names a retry that came after its reply was evicted") {
-  testkit::test_cluster cluster({.router = {.reply_overflow_bytes = 1'000}});
+  testkit::test_cluster cluster(
+      {.router = {.reply_overflow_bytes = 1'000}, .wire = testkit::wire_format::course_json});
   retry_append_late(cluster, 1'100, 1);
   CHECK(cluster.get("k") == "xx");
   REQUIRE(cluster.verify().size() == 1);
@@ -490,6 +509,7 @@ TEST_CASE("state machine: a snapshot is loaded into a new object from make_state
   cluster.run_for(10s);
   for (int i = 0; i < 20; ++i)
     cluster.execute({"SELL", std::string(1'000, 'x')});
+  cluster.run_for(1s); // until the snapshot is on disk
   REQUIRE(cluster.core(leader).log().base_index() > cluster.core(late).log().last_index());
   cluster.heal();
   cluster.start(cluster.crash_leader());
@@ -554,6 +574,7 @@ TEST_CASE("state machine: chaos names the defect of a faulty one") {
   CHECK(violation_of<defect::unloaded_counter>().ends_with("trailing data"));
   CHECK(violation_of<defect::mutating_read>().starts_with("reads do not change the state: TOKEN"));
   CHECK(violation_of<defect::throws>().starts_with("state machine does not throw: ACQUIRE"));
+  CHECK(violation_of<defect::read_throws>().starts_with("state machine does not throw: TOKEN"));
 }
 
 TEST_CASE("state machine: chaos says which snapshot function throws") {
@@ -579,15 +600,19 @@ TEST_CASE("state machine: verify finds a clock that ticks before the replay, or 
   CHECK(cluster.verify() == no_violations);
   stamp::clock.readings = 1'000;
   CHECK(cluster.verify().at(0).starts_with("state matches the log: 0000 has applied"));
-  for (const std::uint64_t readings_before_tick : {1U, 2U}) {
+  for (const std::uint64_t readings_before_tick : {2U, 3U}) { // the replay of the sessions reads first
     stamp::clock.readings = 1'000 - readings_before_tick;
     CHECK(cluster.verify().at(0).starts_with("deterministic state machine: after WRITE"));
   }
 }
 
 TEST_CASE("state machine: a snapshot that a follower cannot load breaks no rule of Raft") {
-  testkit::test_cluster cluster(
-      {.router = {.snapshot_after_bytes = 1}, .make_state = make<leases<defect::unloaded_counter>>});
+  auto wire = testkit::wire_format::node;
+  SUBCASE("a node stops") {}
+  SUBCASE("a course replica refuses it") { wire = testkit::wire_format::course_json; }
+  testkit::test_cluster cluster({.router = {.snapshot_after_bytes = 1},
+                                 .make_state = make<leases<defect::unloaded_counter>>,
+                                 .wire = wire});
   const replica_id late{static_cast<std::uint16_t>((cluster.elect().value + 1) % 3)};
   cluster.crash(late);
   cluster.run_for(10s);
@@ -595,8 +620,14 @@ TEST_CASE("state machine: a snapshot that a follower cannot load breaks no rule 
     cluster.execute({"ACQUIRE", std::string(1'000, 'x')});
   cluster.start(late);
   cluster.run_for(5s);
-  REQUIRE(cluster.commit_index(late) < cluster.commit_index(cluster.elect()));
-  CHECK(cluster.violations() == no_violations);
+  if (wire == testkit::wire_format::course_json) {
+    REQUIRE(cluster.commit_index(late) < cluster.commit_index(cluster.elect()));
+    CHECK(cluster.violations() == no_violations);
+    return;
+  }
+  CHECK_FALSE(cluster.running(late));
+  REQUIRE(cluster.violations().size() == 1);
+  CHECK(cluster.violations().front().find("cannot load snapshot") != std::string::npos);
   CHECK(cluster.verify().at(0).ends_with("trailing data"));
 }
 

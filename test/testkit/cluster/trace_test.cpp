@@ -84,9 +84,10 @@ TEST_CASE("trace: a scenario's trace satisfies the invariants and has a cause fo
 }
 
 TEST_CASE("trace: recording does not affect a chaos run, and the trace satisfies the invariants") {
-  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     CAPTURE(seed);
-    const auto schedule = testkit::chaos::generate_schedule(seed);
+    const auto& target = seed <= 20 ? testkit::chaos::replica_target() : testkit::chaos::node_target();
+    const auto schedule = testkit::chaos::generate_schedule(seed, {.faults = {}, .target = &target});
     memory_sink sink;
     trace::recorder recorder(sink);
     const auto untraced = testkit::chaos::run_schedule(schedule);
@@ -104,7 +105,8 @@ TEST_CASE("trace: records message delivery status and process events") {
   memory_sink sink;
   trace::recorder recorder(sink);
   {
-    testkit::networked_cluster cluster({{.replicas = 3, .seed = 5}, &recorder});
+    testkit::networked_cluster cluster(
+        {{.replicas = 3, .seed = 5, .wire = testkit::wire_format::course_json}, &recorder});
     const auto leader = cluster.elect();
     cluster.network().set_quality({.loss = 0.3, .duplicate = 0.3});
     cluster.put("k", "v");
@@ -146,10 +148,12 @@ TEST_CASE("trace: what verify finds is an effect of its request's reply, or else
       testkit::networked_cluster cluster({{.invariant = invariant}, &recorder});
       const auto leader = cluster.elect();
       cluster.put("k", "good");
+      const replica_id origin{static_cast<std::uint16_t>((leader.value + 1) % 3)};
       if (!is_answered)
-        cluster.network().cut_one_way(leader, testkit::first_client);
-      cluster.submit({"SET", "k", "bad"}, testkit::first_client, leader, {.retry_after = 0s});
-      cluster.run_for(1s);
+        cluster.network().cut_one_way(leader, origin);
+      cluster.submit({"SET", "k", "bad"}, testkit::first_client, origin);
+      cluster.run_for(100ms);
+      cluster.crash(origin);
       cluster.heal();
       cluster.put("k", "good");
       cluster.run_for(20s);
@@ -159,7 +163,7 @@ TEST_CASE("trace: what verify finds is an effect of its request's reply, or else
       check_causality(merged);
       const auto* cause = merged.cause_of(*trace::find_violation(merged).value().events.back());
       REQUIRE(cause != nullptr);
-      CHECK(cause->mid == "M1");
+      CHECK(cause->mid == cluster.request(1).mid);
       CHECK((is_answered ? cause->to : cause->from) == "C000");
     }
 }

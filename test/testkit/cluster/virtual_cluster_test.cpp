@@ -278,7 +278,7 @@ TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
 }
 
 TEST_CASE("virtual cluster: the leader warns once of each follower that has lost its log, by name") {
-  testkit::networked_cluster cluster({{.replicas = 5}});
+  testkit::networked_cluster cluster({{.replicas = 5, .wire = testkit::wire_format::course_json}});
   std::vector<std::string> warnings;
   cluster.on_log([&](replica_id, actors::log_level level, const std::string& text) {
     if (level == actors::log_level::warning && text.find("leave it stopped") != std::string::npos)

@@ -144,8 +144,12 @@ void history_collector::on_commit(const value& entries) {
         std::make_shared<raft::entry>(raft::entry{{item["term"].number()}, {index}, raft::no_op{}});
     entry->time = {static_cast<std::int64_t>(item["time"].number())};
     log_.push_back(entry);
+    if (const auto& opening = item["payload"]; opening.has("replaces"))
+      on_session_entry(opening);
     for (const auto& request : logged_requests(item["payload"])) {
       const auto position = add_request(request, *start_time_);
+      if (request.has("sequence") && !has_log_gaps_ && !takes_its_turn(request))
+        continue;
       // A script's effects are not in its request.
       any_truncated_ = any_truncated_ || has_truncated_text(request);
       // Only a server has batches, and its replay reads the entries from the trace again.
@@ -156,6 +160,22 @@ void history_collector::on_commit(const value& entries) {
       in_writes_[position] = true;
     }
   }
+}
+
+void history_collector::on_session_entry(const value& opening) {
+  auto& session = node_sessions_[opening["node"].text];
+  if (session.id == opening["replaces"].text)
+    session = {opening["session"].text, 0};
+}
+
+/// Whether a node's write is executed where it is in the log; see actors/state/node_sessions.hpp.
+bool history_collector::takes_its_turn(const value& write) {
+  auto& session = node_sessions_[write["id"]["client"].text];
+  const auto& sequence = write["sequence"];
+  if (session.id != sequence["session"].text || sequence["number"].number() != session.executed + 1)
+    return false;
+  ++session.executed;
+  return true;
 }
 
 void history_collector::on_snapshot(const value& snapshot) {

@@ -64,7 +64,14 @@ class history_collector {
   std::size_t add_request(const value& request, std::int64_t call_time);
   void on_reply(const trace_record& record, const value& reply);
   void on_commit(const value& entries);
+  void on_session_entry(const value& opening);
+  bool takes_its_turn(const value& write);
   void on_snapshot(const value& snapshot);
+
+  struct node_session {
+    std::string id = "0";
+    std::uint64_t executed = 0; ///< the number of its last write
+  };
 
   attempt_collector attempts_;
   std::vector<replay::observation> observations_;
@@ -73,6 +80,7 @@ class history_collector {
   std::vector<raft::entry_ptr> log_;
   std::vector<std::size_t> writes_; ///< indexes of committed operations, in log order
   std::vector<bool> in_writes_;     ///< whether an operation is in `writes_`
+  std::unordered_map<std::string, node_session> node_sessions_; ///< by node
   std::uint64_t committed_ = 0;
   std::optional<std::int64_t> start_time_; ///< earliest timestamp; a lower bound for call times
   bool has_log_gaps_ = false;

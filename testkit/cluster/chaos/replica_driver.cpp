@@ -1,8 +1,9 @@
-// Chaos runs of the course replica, with its own state machine or a custom one.
+// Chaos runs of course replicas and of nodes, with the key-value store or a custom state machine.
 
 #include "protocol/request_entry.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
+#include "testkit/cluster/virtual_connection.hpp"
 
 #include <algorithm>
 #include <map>
@@ -23,30 +24,55 @@ class replica_driver final : public cluster_driver, private node_driver {
     cluster_.on_delivery_status(std::move(hook));
   }
   std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
-    return std::string(bytes);
+    return cluster_.runs_nodes() ? virtual_connection::describe(bytes) : std::string(bytes);
   }
 
   void submit(const planned_request& request) override {
-    planned_.emplace(cluster_.submit(request.command, request.client, request.to, request.retry),
-                     request.number);
+    const bool is_down = cluster_.runs_nodes() && request.to != no_replica && !cluster_.is_alive(request.to);
+    planned_.emplace(
+        cluster_.submit(request.command, request.client, is_down ? no_replica : request.to, request.retry),
+        request.number);
   }
   void inject(const fault& spec, const std::vector<replica_id>& targets) override {
     if (spec.kind == fault_kind::log_clock_step)
       cluster_.advance_log_clocks(spec.skew);
+    else if (spec.kind == fault_kind::reconnect)
+      cluster_.reset_connections(targets.front());
+    else if (spec.kind == fault_kind::silence)
+      for (const auto id : targets)
+        cluster_.silence_connections(id, spec.inbound);
     else if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
       cluster_.try_reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
   }
 
+  /// A node's requests end at their timeout, so the earlier ones prove nothing.
+  void submit_probes(const std::set<replica_id>& faulty) override {
+    if (!cluster_.runs_nodes())
+      return;
+    const auto reads = is_custom() ? distinct_reads() : std::vector<command>();
+    for (const auto id : cluster_.ids())
+      if (!faulty.contains(id) && !(is_custom() && reads.empty()))
+        probes_.push_back({is_custom() ? reads.front() : command{"SET", "probe", to_string(id)}, id});
+  }
+
+  /// The requests of a faulty node stay there, while a course client turns to another replica.
+  std::size_t pending_probes() override {
+    const auto all = pending_requests();
+    return cluster_.runs_nodes() ? probes_.size() : all;
+  }
+
   std::size_t pending_requests() override {
+    repeat_probes();
     // Skip the completed prefix to avoid rescanning it on every step.
     const auto& all = cluster_.requests();
     const auto is_pending = [](const tracked_request& request) {
-      return !request.replied_at && request.retry.retry_after != duration(0);
+      return !request.outcome && request.retry.retry_after != duration(0);
     };
     while (first_pending_ < all.size() && !is_pending(all[first_pending_]))
       ++first_pending_;
-    return static_cast<std::size_t>(
-        std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending_), all.end(), is_pending));
+    return probes_.size() +
+           static_cast<std::size_t>(std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending_),
+                                                  all.end(), is_pending));
   }
 
   /// Promotes the replicas one at a time.
@@ -72,13 +98,19 @@ class replica_driver final : public cluster_driver, private node_driver {
 
   /// Final reads detect lost writes.
   void submit_final_requests() override {
+    submit_probes({});
     for (const auto& read : is_custom() ? distinct_reads() : reads_of_all_keys())
-      cluster_.submit(read, {0xCFFF}, no_replica, {.retry_after = schedule_.setup.raft.election_timeout_max});
+      if (cluster_.runs_nodes())
+        probes_.push_back({read, no_replica});
+      else
+        cluster_.submit(read, {0xCFFF}, no_replica,
+                        {.retry_after = schedule_.setup.raft.election_timeout_max});
   }
 
   std::vector<std::string> check_steady_state() override {
-    return !is_custom() && cluster_.ids().size() >= 3 && !compacts_often() ? steady_state_.check()
-                                                                           : std::vector<std::string>();
+    return !cluster_.runs_nodes() && cluster_.ids().size() >= 3 && !compacts_often()
+               ? steady_state_.check()
+               : std::vector<std::string>();
   }
 
   void verify(run_result& result) override {
@@ -91,13 +123,29 @@ class replica_driver final : public cluster_driver, private node_driver {
   }
 
  private:
+  /// A request to a node, which is submitted again until it succeeds.
+  struct probe {
+    troupe::command command;
+    replica_id to;
+    std::optional<request_number> attempt{};
+  };
+
+  void repeat_probes() {
+    std::erase_if(probes_, [this](const probe& next) {
+      return next.attempt && cluster_.request(*next.attempt).replied_at;
+    });
+    for (auto& next : probes_)
+      if ((!next.attempt || cluster_.request(*next.attempt).outcome) &&
+          (next.to == no_replica ? cluster_.leader().has_value() : cluster_.is_alive(next.to)))
+        next.attempt = cluster_.submit(next.command, {0xCFFF}, next.to);
+  }
+
   static cluster_setup with_recorder(cluster_setup options, trace::recorder* recorder) {
     options.recorder = recorder;
     return options;
   }
 
-  /// A custom state machine must get only the commands of the schedule.
-  bool is_custom() const { return schedule_.setup.wire == wire_format::binary; }
+  bool is_custom() const { return schedule_.has_custom_state; }
 
   std::vector<command> reads_of_all_keys() const {
     std::set<std::string> keys{"k0"};
@@ -125,9 +173,9 @@ class replica_driver final : public cluster_driver, private node_driver {
   std::vector<std::size_t> execution_order() const {
     std::map<std::string, std::size_t> unplaced; // by MID
     for (const auto& [submitted, number] : planned_)
-      unplaced.emplace(networked_cluster::mid_of(submitted), number);
+      unplaced.emplace(cluster_.request(submitted).mid, number);
     std::vector<std::pair<instant, std::size_t>> executed;
-    for (const auto& entry : cluster_.committed())
+    for (const auto& entry : cluster_.executed_log())
       if (const auto request = entry ? decode_request(*entry) : std::nullopt)
         if (const auto found = unplaced.extract(request->id.mid))
           executed.emplace_back(cluster_.find_request(found.key())->replied_at.value_or(never),
@@ -157,6 +205,7 @@ class replica_driver final : public cluster_driver, private node_driver {
   networked_cluster cluster_;
   steady_state_checker steady_state_;
   std::size_t first_pending_ = 0;
+  std::vector<probe> probes_;
   std::map<request_number, std::size_t> planned_; ///< the numbers in the schedule
 };
 

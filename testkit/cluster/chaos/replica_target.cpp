@@ -1,5 +1,6 @@
-// The random setup and requests of a chaos run of the course replica.
+// The random setup and requests of a chaos run of the course replica, or of the node.
 
+#include "actors/node/node_runtime.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 
@@ -180,7 +181,91 @@ class course_replica final : public target {
   }
 };
 
+/// The Raft options are those of a real node. Only some limits are lower, so that a short run reaches them.
+cluster_setup random_node_setup(std::uint64_t seed, random_source& rng) {
+  cluster_setup options;
+  options.seed = seed;
+  options.replicas = one_of<std::size_t>(rng, {1, 2, 3, 3, 3, 3, 4, 5, 5, 7});
+  options.durable = true;
+  options.raft = actors::node_raft_options();
+  options.raft.max_uncommitted_entries =
+      one_of<std::size_t>(rng, {4, 64, options.raft.max_uncommitted_entries});
+  options.clock_rates = random_clock_rates(rng, options.raft, options.replicas);
+  options.network.delay = uniform(rng, 10us, rng.bernoulli(0.5) ? 1ms : 20ms);
+  options.network.jitter = uniform(rng, 0us, 2 * options.network.delay);
+  options.router.snapshot_after_bytes =
+      one_of<std::size_t>(rng, {1'000, 5'000, 50'000, options.router.snapshot_after_bytes});
+  options.storage_latency = rng.bernoulli(0.3) ? 0us : uniform(rng, 1us, 40ms);
+  options.timeout = one_of<duration>(rng, {1s, 3s, options.timeout});
+  options.max_call_time = one_of<duration>(rng, {100ms, options.max_call_time});
+  return options;
+}
+
+class key_value_node final : public target {
+ public:
+  bool is_server() const override { return false; }
+  bool has_fault(fault_kind kind) const override {
+    using enum fault_kind;
+    return kind == stall || kind == reconnect || kind == silence ||
+           (!is_server_only(kind) && kind != duplicate && kind != membership);
+  }
+
+  schedule generate(std::uint64_t seed, const schedule_options& options) const override {
+    auto plan = target::generate(seed, options);
+    for (auto& spec : plan.faults) { // a node has neither links to clients, nor a thread for them
+      spec.scope = spec.scope == link_scope::clients ? link_scope::replicas : spec.scope;
+      spec.thread = spec.thread == node_thread::clients ? node_thread::router : spec.thread;
+    }
+    return plan;
+  }
+  void choose_setup(random_source& rng, schedule& plan) const override {
+    plan.setup = random_node_setup(plan.seed, rng);
+    plan.request_timeout = plan.setup.timeout;
+    plan.fault_phase = uniform(rng, 2s, 20s);
+  }
+  std::uint64_t choose_fault_limit(random_source& rng, fault_kind, const schedule&) const override {
+    return one_of<std::uint64_t>(rng, {0, 0, 0, 1, 1, 3, 10});
+  }
+  /// Some requests come in bursts, so that a fault finds several writes of one node in flight.
+  std::vector<planned_request> choose_requests(random_source& rng, const schedule& plan) const override {
+    auto requests = random_requests(rng, plan);
+    const double burst_probability = one_of(rng, {0.0, 0.5, 0.9});
+    for (std::size_t i = 0; i < requests.size(); ++i) {
+      requests[i].retry = {};
+      if (i > 0 && rng.bernoulli(burst_probability))
+        requests[i].at =
+            std::min(requests[i].at, requests[i - 1].at + uniform(rng, 0us, plan.setup.network.delay));
+    }
+    return requests;
+  }
+
+  run_result run(const schedule& plan, const event_logger& logger, trace::recorder* recorder) const override {
+    return run_one_cluster(plan, logger, recorder, make_replica_driver);
+  }
+  std::string describe(const schedule& plan) const override {
+    const auto& setup = plan.setup;
+    return fmt::format(
+        "{} nodes; {} faults and {} requests in {:.3f} s\n"
+        "timeout {:g} s, longest call {:g} s, at most {} uncommitted entries, clock rates {} ppm\n"
+        "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
+        setup.replicas, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
+        in_seconds(setup.timeout), in_seconds(setup.max_call_time), setup.raft.max_uncommitted_entries,
+        fmt::join(setup.clock_rates, " "), setup.network.delay / 1us,
+        (setup.network.delay + setup.network.jitter) / 1us, setup.storage_latency / 1us,
+        setup.router.snapshot_after_bytes);
+  }
+  std::string describe(const planned_request& request) const override {
+    return fmt::format("{} {}{}", to_string(request.client), to_string(request.command),
+                       request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)));
+  }
+};
+
 } // namespace
+
+const target& node_target() {
+  static const key_value_node instance;
+  return instance;
+}
 
 const target& replica_target() {
   static const course_replica instance;

@@ -200,17 +200,18 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
     if (const auto kind = static_cast<fault_kind>(i);
         kind != fault_kind::membership && kind != fault_kind::small_disk && kind != fault_kind::copy &&
         kind != fault_kind::silence && (kind != fault_kind::disk_error || plan.setup.durable) &&
-        (plan.target->is_server() || !is_server_only(kind)))
+        plan.target->has_fault(kind))
       add_faults_of_kind(rng, kind, plan, options, all);
   if (auto spec = random_persistent_fault(rng, plan);
       spec && (options.faults.empty() || options.faults.contains(spec->kind)))
     all.push_back(std::move(*spec));
-  add_faults_of_kind(membership_rng, fault_kind::membership, plan, options, all);
+  if (plan.target->has_fault(fault_kind::membership))
+    add_faults_of_kind(membership_rng, fault_kind::membership, plan, options, all);
   if (random_source space_rng(plan.seed, space_rng_stream); plan.setup.durable)
     add_faults_of_kind(space_rng, fault_kind::small_disk, plan, options, all);
   if (random_source copy_rng(plan.seed, copy_rng_stream); plan.target->is_server())
     add_faults_of_kind(copy_rng, fault_kind::copy, plan, options, all);
-  if (random_source silence_rng(plan.seed, silence_rng_stream); plan.target->is_server())
+  if (random_source silence_rng(plan.seed, silence_rng_stream); plan.target->has_fault(fault_kind::silence))
     add_faults_of_kind(silence_rng, fault_kind::silence, plan, options, all);
   std::stable_sort(all.begin(), all.end(), [](const fault& a, const fault& b) { return a.at < b.at; });
   for (std::size_t i = 0; i < all.size(); ++i)

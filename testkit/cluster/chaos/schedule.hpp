@@ -27,7 +27,7 @@ enum class fault_kind {
   disk_error, ///< write error, read error or flipped bit; durable runs only
   small_disk, ///< little or no free space; durable runs only
   membership, ///< membership change
-  // Servers only:
+  // Servers only, except that nodes have stall, reconnect and silence too:
   stall,         ///< one thread of a node does not run
   reconnect,     ///< a node's peer connections are reset
   clock_jump,    ///< wall clocks are wrong for a while
@@ -99,15 +99,18 @@ struct planned_request {
 class target;
 /// The course replica; see target.hpp.
 const target& replica_target();
+/// Nodes with the key-value store.
+const target& node_target();
 
 struct schedule {
   const chaos::target* target = &replica_target();
   std::uint64_t seed = 0;
   cluster_setup setup;
-  std::any settings;            ///< the target's own configuration, beyond `setup`
-  duration request_timeout{0};  ///< after this long a node fails a request; 0: it never does
-  duration fault_phase{0};      ///< faults and requests are spread over this period
-  std::string read_consistency; ///< see `schedule_options`
+  std::any settings;             ///< the target's own configuration, beyond `setup`
+  duration request_timeout{0};   ///< after this long a node fails a request; 0: it never does
+  duration fault_phase{0};       ///< faults and requests are spread over this period
+  std::string read_consistency;  ///< see `schedule_options`
+  bool has_custom_state = false; ///< the state machine must get only the commands of `requests`
   std::vector<fault> faults;
   std::vector<planned_request> requests;
 };

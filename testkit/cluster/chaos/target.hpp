@@ -1,7 +1,7 @@
 #pragma once
 // The program that a chaos run tests. The simulator provides the machines, the faults, the phases of a run
 // and the shrinker. A target adds its configuration, its clients and its own checks: replica_target.cpp does
-// that for the course replica.
+// that for the course replica and the node.
 
 #include "protocol/random_source.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"
@@ -12,9 +12,10 @@ class target {
  public:
   virtual ~target() = default;
 
-  /// Whether the nodes manage their own membership and survive the loss of their data. Only such nodes get
-  /// the faults for which `is_server_only` holds.
+  /// Whether the nodes manage their own membership and survive the loss of their data.
   virtual bool is_server() const = 0;
+  /// Whether its schedules can have this kind of fault.
+  virtual bool has_fault(fault_kind kind) const { return is_server() || !is_server_only(kind); }
 
   // ---- generating a schedule. The results may depend only on the arguments.
 

@@ -1,0 +1,53 @@
+#pragma once
+// Runs the callbacks of a node's user, so that one which is slow or throws cannot disturb Raft.
+
+#include "protocol/types.hpp"
+
+#include <atomic>
+#include <condition_variable>
+#include <functional>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+namespace troupe::actors {
+
+/// Calls functions one at a time, in the order in which they were posted. Thread-safe.
+class callback_thread {
+ public:
+  using job = std::function<void()>;
+
+  /// @param on_exception  called on the thread, with the message of an exception that has left a job
+  explicit callback_thread(std::function<void(const std::string&)> on_exception);
+  ~callback_thread() { finish(); }
+  callback_thread(const callback_thread&) = delete;
+  callback_thread& operator=(const callback_thread&) = delete;
+
+  /// Takes all jobs out of the list.
+  void post(std::vector<job>& jobs);
+  void post(job next);
+  /// Runs a job on the calling thread, unless that is already in one of its jobs. It is then posted, so that
+  /// a callback which starts another cannot overflow the stack.
+  void run_or_post(job next);
+  /// Waits for the jobs that have been posted. Later ones are dropped.
+  void finish();
+
+  bool is_this_thread() const { return std::this_thread::get_id() == id_; }
+  /// For how long the current job has been running; 0 if there is none.
+  duration busy_time() const;
+
+ private:
+  void work();
+  void run(const job& next) const;
+
+  std::function<void(const std::string&)> on_exception_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::vector<job> queue_;
+  bool is_finishing_ = false;
+  std::atomic<duration> busy_since_{}; ///< on the steady clock; 0 between jobs
+  std::thread thread_{[this] { work(); }};
+  std::thread::id id_ = thread_.get_id();
+};
+
+} // namespace troupe::actors

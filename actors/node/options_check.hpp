@@ -1,0 +1,21 @@
+#pragma once
+// Validates the options of a `troupe::node`, and derives what its parts need.
+
+#include "actors/net/tls.hpp"
+#include "actors/node/founding.hpp"
+#include "actors/node/node.hpp"
+#include "protocol/cluster/host_port.hpp"
+
+namespace troupe::actors {
+
+struct checked_options {
+  node_identity identity; ///< with canonical addresses
+  host_port listen_at;
+  std::optional<asio::ssl::context> tls;
+  std::string trace_path; ///< empty for none
+};
+
+/// @throws std::invalid_argument for an invalid option, net::tls_error for an unusable certificate
+checked_options check_options(const node_options& options);
+
+} // namespace troupe::actors

@@ -1,0 +1,51 @@
+#pragma once
+// Gives a node's `peer_connections` real connections: TCP, with mutual TLS unless all are on loopback.
+
+#include "actors/net/dialer.hpp"
+#include "actors/net/listener.hpp"
+#include "actors/net/pending_handshakes.hpp"
+#include "actors/node/peer_connections.hpp"
+
+namespace troupe::actors {
+
+/// Belongs to the thread of the io_context.
+class tcp_connector {
+ public:
+  /// Starts to listen. The io_context must not run before `serve`.
+  /// @param tls  null for plaintext; must outlive this object
+  /// @param log  receives why a TLS handshake has failed
+  /// @throws std::runtime_error if the address cannot be used
+  tcp_connector(asio::io_context& io, const host_port& listen_at, asio::ssl::context* tls,
+                std::function<void(const std::string&)> log);
+  /// Call `close` first.
+  ~tcp_connector();
+  tcp_connector(const tcp_connector&) = delete;
+  tcp_connector& operator=(const tcp_connector&) = delete;
+
+  /// @param peers  receives all events; must be valid until `close`
+  void serve(peer_connections& peers) { peers_ = &peers; }
+  /// See `connection_host::dial`.
+  void dial(replica_id peer, const cluster::listed_member& member);
+  /// Writes what the connections have queued. Call whenever the actors are idle, so that frames share a
+  /// write.
+  void flush();
+  /// Stops listening and dialing. Call after `peer_connections::close`.
+  void close();
+
+ private:
+  class tcp_connection;
+
+  void on_accept(asio::ip::tcp::socket socket);
+  std::shared_ptr<tcp_connection> start_connection(std::unique_ptr<net::stream> established);
+
+  asio::io_context& io_;
+  asio::ssl::context* tls_;
+  peer_connections* peers_ = nullptr; ///< null after `close`
+  net::resolver resolver_;
+  net::pending_handshakes handshakes_;
+  std::map<replica_id, std::shared_ptr<net::dialer>> dialers_;
+  std::vector<std::shared_ptr<tcp_connection>> unflushed_;
+  std::optional<net::listener> listener_;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,115 @@
+"""Starts three processes of bank_node, named a, b and c, and lets you type at them. `scripts/run bank` runs it.
+
+  NAME DEPOSIT ACCOUNT AMOUNT      any of the three executes a command, such as: b DEPOSIT ann 100
+  NAME TRANSFER FROM TO AMOUNT
+  NAME BALANCE ACCOUNT
+  any COMMAND...                   the same at one that runs
+  status                           what each node says about itself
+  kill NAME, kill leader, kill all ends processes with SIGKILL
+  start NAME, start all            starts them again on their directories
+  quit
+"""
+
+import contextlib
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import time
+
+FIRST_PORT = int(os.environ.get("TROUPE_FIRST_PORT", 7101))
+ADDRESSES = {name: f"127.0.0.1:{FIRST_PORT + number}" for number, name in enumerate("abc")}
+READY = "ready, and the leader is "
+
+
+class Cluster:
+    def __init__(self, program, directory):
+        self.program, self.directory, self.processes = program, pathlib.Path(directory), {}
+
+    def running(self):
+        return [name for name in ADDRESSES if name in self.processes and self.processes[name].poll() is None]
+
+    def ask(self, name, line):
+        if name not in self.running():
+            return "is down"
+        process = self.processes[name]
+        with contextlib.suppress(BrokenPipeError):
+            print(line, file=process.stdin, flush=True)
+        return process.stdout.readline().strip() or "has exited: " + self.log(name).read_text().splitlines()[-1]
+
+    def log(self, name):
+        return self.directory / f"{name}.log"
+
+    def leader(self):
+        """Waits up to ten seconds until the running nodes agree on a running leader. Returns None otherwise."""
+        deadline = time.monotonic() + 10
+        while 2 * len(self.running()) > len(ADDRESSES) and time.monotonic() < deadline:
+            for name in self.running():
+                if all(self.ask(other, "status") == READY + name for other in self.running()):
+                    return name
+            time.sleep(0.02)
+        return None
+
+    def start(self, names):
+        members = ",".join(f"{name}={address}" for name, address in ADDRESSES.items())
+        for name in set(names) - set(self.running()):
+            with open(self.log(name), "a") as log:
+                self.processes[name] = subprocess.Popen([self.program, name, self.directory / name, members],
+                                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+            if (answer := self.ask(name, "status")).startswith(("has exited", "is down")):
+                print(f"{name}: {answer}")
+        self.print_leader()
+
+    def kill(self, names):
+        for name in set(names) & set(self.running()):
+            self.processes[name].kill()
+            self.processes[name].wait()
+        print("killed", ", ".join(names))
+        self.print_leader()
+
+    def print_leader(self):
+        leader = self.leader()
+        print(f"the leader is {leader}" if leader else "there is no leader")
+
+    def execute(self, verb, *words):
+        names = {"all": list(ADDRESSES), **{name: [name] for name in ADDRESSES}}
+        if (verb, *words) == ("kill", "leader"):
+            leader = self.leader()
+            self.kill([leader]) if leader else self.print_leader()
+        elif verb in ("kill", "start") and len(words) == 1 and words[0] in names:
+            (self.kill if verb == "kill" else self.start)(names[words[0]])
+        elif verb == "status":
+            for name in ADDRESSES:
+                print(f"{name}: {self.ask(name, 'status')}")
+        elif verb in (*ADDRESSES, "any") and words:
+            name = verb if verb in ADDRESSES else (self.running() or ["a"])[0]
+            print(f"{name}: {self.ask(name, ' '.join(words))}")
+        else:
+            print(__doc__.partition("\n\n")[2], end="")
+
+    def close(self):
+        for process in self.processes.values():
+            process.communicate()  # a node ends with its input
+
+
+def main(program, directory):
+    pathlib.Path(directory).mkdir(parents=True, exist_ok=True)
+    cluster = Cluster(program, directory)
+    print(f"The data and the logs are in {directory}. Type help for the commands.")
+    try:
+        cluster.start(ADDRESSES)
+        while (line := input("> ")).strip() != "quit":
+            if not sys.stdin.isatty():
+                print(line)
+            if line.split():
+                cluster.execute(*line.split())
+    except (EOFError, KeyboardInterrupt):
+        print()
+    finally:
+        cluster.close()
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory(prefix="troupe-bank-") as scratch:
+        main(sys.argv[1], sys.argv[2] if len(sys.argv) > 2 else scratch)

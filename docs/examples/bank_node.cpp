@@ -1,0 +1,50 @@
+// Runs one node of the bank, and executes the commands that it reads from standard input:
+//
+//   bank_node NAME DIRECTORY a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103 [CERTIFICATES]
+
+#include "bank.hpp"
+
+#include <actors/node/node.hpp>
+
+#include <iostream>
+#include <iterator>
+#include <sstream>
+
+/// Parses NAME=HOST:PORT,...
+std::map<std::string, std::string> parse_members(const std::string& list) {
+  std::map<std::string, std::string> members;
+  std::istringstream in(list);
+  for (std::string name, address; std::getline(in, name, '=') && std::getline(in, address, ',');)
+    members[name] = address;
+  return members;
+}
+
+std::string execute(troupe::node& node, const std::string& line) {
+  if (line == "status") {
+    const auto status = node.status();
+    return status.problem.empty() ? "ready, and the leader is " + status.leader : status.problem;
+  }
+  std::istringstream in(line);
+  const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
+  const auto result =
+      node.submit(troupe::command(std::vector<std::string_view>(words.begin(), words.end()))).get();
+  return result.outcome == troupe::outcome::ok ? result.value
+                                               : std::string(to_string(result.outcome)) + ": " + result.value;
+}
+
+int main(int argc, char** argv) try {
+  if (argc != 4 && argc != 5)
+    throw std::invalid_argument("usage: bank_node NAME DIRECTORY NAME=HOST:PORT,... [CERTIFICATES]");
+  troupe::node node({.application = "bank",
+                     .make_state = [] { return std::make_unique<bank>(); },
+                     .name = argv[1],
+                     .initial_cluster = parse_members(argv[3]),
+                     .data = argv[2],
+                     .peer_certs = argc == 5 ? argv[4] : "",
+                     .on_log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; }});
+  for (std::string line; std::getline(std::cin, line);)
+    std::cout << execute(node, line) << '\n' << std::flush;
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 2;
+}

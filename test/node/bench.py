@@ -1,0 +1,190 @@
+"""Measures three processes of troupe::node on this machine.
+
+  cpu        CPU time of all three processes for each write, with 1 and with 64 in flight. It takes turns with
+             troupe-server's INCR and with NuRaft's raft_bench, if their programs are given
+  failover   the longest wait of a follower's writes when the leader is killed
+  memory     the peak memory of a counter after ten million writes
+  snapshot   whether a state of 200 MB is saved, sent and loaded without an election
+"""
+
+import argparse
+import contextlib
+import os
+import pathlib
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+
+from cluster import Failure, Node, await_leader, make_nodes, wait_for
+
+PORT = int(os.environ.get("TROUPE_FIRST_PORT", 7301))
+SECONDS = 2.5
+
+
+@contextlib.contextmanager
+def started(nodes):
+    try:
+        for node in nodes:
+            node.start()
+        yield nodes
+    finally:
+        for node in nodes:
+            node.kill()
+
+
+@contextlib.contextmanager
+def tally_cluster(program, parent):
+    with tempfile.TemporaryDirectory(dir=parent) as work:
+        with started(make_nodes(program, {name: f"127.0.0.1:{PORT + n}" for n, name in enumerate("abc")}, work, work)) as nodes:
+            yield nodes
+
+
+def run_writes(node, count, in_flight):
+    """Returns the seconds that they took, and the longest wait."""
+    failures, seconds, longest = node.ask(f"run {count} {in_flight}", 3600).split()
+    if failures != "0":
+        raise Failure(f"{failures} writes have failed")
+    return float(seconds), float(longest)
+
+
+def cpu_seconds(nodes):
+    return sum(node.cpu_seconds() for node in nodes)
+
+
+# Each of the next three returns the microseconds of CPU time for a write, and the writes per second.
+
+def node_cpu(program, parent, in_flight):
+    with tally_cluster(program, parent) as nodes:
+        leader = await_leader(nodes)
+        count = int(SECONDS * 500 * in_flight / run_writes(leader, 500 * in_flight, in_flight)[0])
+        before = cpu_seconds(nodes)
+        seconds, _ = run_writes(leader, count, in_flight)
+        return (cpu_seconds(nodes) - before) / count * 1e6, count / seconds
+
+
+def sample(nodes, count_writes):
+    wait_for(count_writes, "the first write")
+    time.sleep(0.5)
+    cpu, writes, began = cpu_seconds(nodes), count_writes(), time.monotonic()
+    time.sleep(SECONDS)
+    writes = count_writes() - writes
+    return (cpu_seconds(nodes) - cpu) / writes * 1e6, writes / (time.monotonic() - began)
+
+
+def server_cpu(program, parent, in_flight):
+    def redis(port, *words):
+        return subprocess.run(["redis-cli", "-p", str(port), *words], capture_output=True, text=True, check=False).stdout
+
+    ports = [PORT + 10 + n for n in range(3)]
+    members = ",".join(f"n{port}=127.0.0.1:{port + 10}" for port in ports)
+    with tempfile.TemporaryDirectory(dir=parent) as work, started([
+            Node(str(port), [program, "--name", f"n{port}", "--data", f"{work}/{port}", "--port", str(port), "--peer-port", str(port + 10),
+                             "--initial-cluster", members], os.devnull) for port in ports]) as nodes:
+        wait_for(lambda: redis(ports[0], "INCR", "k").strip().isdigit(), "the servers")
+        leader = wait_for(lambda: next((port for port in ports if redis(port, "ROLE").startswith("master")), None), "a leader")
+        with started([Node("client", f"redis-benchmark -p {leader} -c 1 -P {in_flight} -n 2000000000 -q INCR k".split(), os.devnull)]):
+            return sample(nodes, lambda: int(redis(leader, "GET", "k")))
+
+
+def nuraft_cpu(program, parent, in_flight):
+    """Its log is in memory, and each write in flight has a thread."""
+    ends = [f"127.0.0.1:{PORT + 30 + n}" for n in range(3)]
+    with tempfile.TemporaryDirectory(dir=parent) as work:
+        def process(name, *arguments):
+            return Node(name, ["sh", "-c", f'cd {work} && exec stdbuf -o0 "$@" >{name}.out', "sh", program, *map(str, arguments)], os.devnull)
+
+        def count_writes():
+            output = pathlib.Path(work, "1.out")
+            return int([0, *re.findall(r"\d+/60\s+(\d+)", output.read_text() if output.exists() else "")][-1])
+
+        with started([process(str(n), n, ends[n - 1], 60) for n in (2, 3)]) as followers:
+            time.sleep(2.5)  # they print nothing that says when they can be added
+            with started([process("1", 1, ends[0], 60, 1_000_000, in_flight, 16, *ends[1:])]) as leader:
+                return sample(leader + followers, count_writes)
+
+
+def cpu(options):
+    subjects = [("node, tmpfs", node_cpu, options.program, "/dev/shm"), ("NuRaft, memory", nuraft_cpu, options.nuraft, "/dev/shm"),
+                ("node, disk", node_cpu, options.program, options.disk), ("troupe-server, disk", server_cpu, options.server, options.disk)]
+    results = {}
+    for _ in range(options.rounds):
+        for in_flight in (1, 64):
+            for name, measure, program, parent in subjects:
+                if program:
+                    results.setdefault((in_flight, name), []).append(measure(os.path.abspath(program), parent, in_flight))
+    print("| in flight | subject | us of CPU per write, median | least to most | writes per second |\n|--:|---|--:|--:|--:|")
+    for (in_flight, name), rounds in results.items():
+        times, rates = zip(*rounds)
+        print(f"| {in_flight} | {name} | {statistics.median(times):.1f} | {min(times):.1f} to {max(times):.1f} | {statistics.median(rates):.0f} |")
+
+
+def failover(options):
+    waits = []
+    with tally_cluster(options.program, options.disk) as nodes:
+        for _ in range(7 * options.rounds):
+            leader = await_leader(nodes)
+            follower = next(node for node in nodes if node is not leader)
+            count = int(1000 / run_writes(follower, 1000, 1)[0])  # for about a second
+            follower.send(f"run {count} 1")
+            time.sleep(0.2)
+            leader.kill()
+            failures, seconds, longest = follower.receive().split()
+            if failures != "0" or float(seconds) < 0.2:
+                raise Failure("writes have failed, or have ended before the kill")
+            waits.append(1e3 * float(longest))
+            leader.start()
+    print(f"failover after {len(waits)} kills: median {statistics.median(waits):.1f} ms, longest {max(waits):.1f} ms")
+
+
+def memory(options):
+    with tally_cluster(options.program, options.disk) as nodes:
+        run_writes(await_leader(nodes), 10_000_000, 64)
+        print("peak memory after ten million writes:", ", ".join(f"{node.peak_megabytes():.1f} MB" for node in nodes))
+
+
+def snapshot(options):
+    with tally_cluster(options.program, options.disk) as nodes:
+        leader = await_leader(nodes)
+        late, other = (node for node in nodes if node is not leader)
+        elections = lambda: sum(node.log.read_text().count("became leader") for node in nodes)
+        wait_for(elections, "the log of the first election")
+        before = elections()
+        late.kill()
+        time.sleep(3)  # until then, the leader keeps its log for this follower
+        leader.ask("GROW 200000000")
+        _, longest = run_writes(other, 300_000, 64)
+        wait_for(lambda: any(name.startswith("snapshot") for name in os.listdir(leader.command[2])), "the leader's snapshot")
+        late.start()
+        began = time.monotonic()
+        while late.peak_megabytes() < 200 or not late.ask("status").startswith("ready"):
+            longest = max(longest, run_writes(other, 100, 1)[1])
+        other.kill()  # the next write needs the late node
+        run_writes(leader, 1, 1)
+        print(f"a state of 200 MB was saved, sent and loaded with {elections() - before} elections; the transfer took "
+              f"{time.monotonic() - began:.1f} s, and the longest write {longest:.2f} s")
+
+
+def main():
+    benchmarks = {function.__name__: function for function in (cpu, failover, memory, snapshot)}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", help=argparse.SUPPRESS)
+    parser.add_argument("names", nargs="*", metavar="NAME", help="default: all")
+    parser.add_argument("--server", metavar="PROGRAM", help="troupe-server; needs redis-cli and redis-benchmark")
+    parser.add_argument("--nuraft", metavar="PROGRAM", help="NuRaft's raft_bench")
+    parser.add_argument("--disk", metavar="DIRECTORY", default="/var/tmp", help="where the logs are stored (default: /var/tmp)")
+    parser.add_argument("--rounds", type=int, default=3)
+    options = parser.parse_intermixed_args()
+    if unknown := set(options.names) - set(benchmarks):
+        parser.error(f"unknown benchmark: {unknown.pop()}")
+    try:
+        for name in options.names or benchmarks:
+            benchmarks[name](options)
+    except Failure as failure:
+        return f"FAILED: {failure}"
+
+
+if __name__ == "__main__":
+    sys.exit(main())

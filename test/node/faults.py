@@ -1,0 +1,211 @@
+"""Injects faults into three real nodes, each with a network namespace, a small volume and a certificate.
+
+Every node writes and reads all the time. At the end, each write must have counted at most once, and exactly once if it
+was acknowledged, in the order of its node. The replies must be those of one counter, in an order that respects real
+time. After each fault, every node must acknowledge a write again. scripts/node-faults starts this in namespaces of its own.
+"""
+
+import argparse
+import collections
+import contextlib
+import pathlib
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+from cluster import Failure, await_leader, make_nodes, wait_for
+
+HOSTS = {"a": "10.77.0.1", "b": "10.77.0.2", "c": "10.77.0.3"}
+
+
+def shell(command, directory=None):
+    subprocess.run(["sh", "-ec", command], cwd=directory, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+
+
+def build_machines(work):
+    shell("mkdir -p /run/netns; mount -t tmpfs none /run/netns; ip link add switch type bridge; ip link set switch up")
+    new_key = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
+    shell(f"{new_key} -subj /CN=ca -keyout ca.key -out ca.pem", work)
+    for name, host in HOSTS.items():
+        shell(f"""ip netns add {name}; ip link add to-{name} type veth peer name eth0 netns {name}
+                  ip link set to-{name} master switch up; ip -n {name} addr add {host}/24 dev eth0; ip -n {name} link set eth0 up
+                  ip netns exec {name} nft 'add table inet faults; add chain inet faults in {{ type filter hook input priority 0; }}'
+                  mkdir {name}; mount -t tmpfs -o size=200m none {name}
+                  {new_key} -subj /CN={name} -CA ca.pem -CAkey ca.key -keyout {name}.key -out {name}.pem""", work)
+
+
+class Faults:
+    """Each public method is one kind of fault. It returns once it has ended the fault."""
+
+    def __init__(self, nodes, work, rng):
+        self._nodes, self._work, self._rng = nodes, work, rng
+
+    def _start(self, nodes):
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            node.ask(f"load {self._work}/{node.name}.history")
+
+    def _hold(self):
+        """Some faults are too short to notice, and some outlast the timeout of a connection."""
+        time.sleep(self._rng.uniform(0, self._rng.choice([0.2, 2, 2, 6])))
+
+    def _others(self, victim):
+        return [node for node in self._nodes if node is not victim]
+
+    def kill(self, victim):
+        victim.kill()
+        self._hold()
+        self._start([victim])
+
+    def restart(self, victim):
+        victim.stop()
+        self._start([victim])
+
+    def kill_all(self, _):
+        for node in self._nodes:
+            node.kill()
+        self._start(self._nodes)
+
+    def pause(self, victim):
+        victim.process.send_signal(signal.SIGSTOP)
+        self._hold()
+        victim.process.send_signal(signal.SIGCONT)
+
+    def partition(self, victim):
+        others = self._rng.sample(self._others(victim), self._rng.choice([1, 2, 2]))
+        inbound, outbound = [(other, victim) for other in others], [(victim, other) for other in others]
+        for sender, receiver in self._rng.choice([inbound, outbound, inbound + outbound, inbound + outbound]):
+            shell(f"ip netns exec {receiver.name} nft add rule inet faults in ip saddr {HOSTS[sender.name]} drop")
+        self._hold()
+        for name in HOSTS:
+            shell(f"ip netns exec {name} nft flush chain inet faults in")
+
+    def slow_link(self, victim):
+        device = self._rng.choice([f"-n {victim.name} qdisc {{}} dev eth0", f"qdisc {{}} dev to-{victim.name}"])
+        shell(f"tc {device.format('add')} root tbf rate {self._rng.choice([64, 256, 2000])}kbit burst 4kb latency 500ms")
+        self._hold()
+        shell(f"tc {device.format('del')} root")
+
+    def full_disk(self, victim):
+        """A large write makes the log need more than the space that it has reserved."""
+        filler = self._work / victim.name / "filler"
+        with contextlib.suppress(OSError), open(filler, "wb", buffering=0) as file:
+            while True:
+                file.write(bytes(1 << 20))
+        self._others(victim)[0].ask("GROW 0 " + "x" * (20 << 20))
+        wait_for(lambda: "the disk is full" in victim.ask("status"), f"{victim.name} to say that its disk is full")
+        self._hold()
+        filler.unlink()
+
+
+Call = collections.namedtuple("Call", "writer number is_read began outcome ended value")
+
+
+def read_history(work):
+    """Returns all calls. One whose process was killed first has the outcome `unknown`."""
+    calls = {}
+    for name in HOSTS:
+        for line in (work / f"{name}.history").read_text().splitlines():
+            kind, writer, number, word, at, *value = line.split()
+            if kind == "call":
+                calls[writer, number] = Call(writer, int(number), word == "TOTAL", int(at), "unknown", None, None)
+            elif calls[writer, number].ended is not None:
+                raise Failure(f"a call got two replies: {line}")
+            else:
+                calls[writer, number] = calls[writer, number]._replace(outcome=word, ended=int(at), value=int(value[0]) if word == "ok" else None)
+    return list(calls.values())
+
+
+def check_real_time(answered):
+    """A call that begins after another has ended must see at least its total, and a write must raise that."""
+    latest = None
+    for _, is_end, call in sorted([(call.began, False, call) for call in answered] + [(call.ended, True, call) for call in answered]):
+        if is_end and (latest is None or call.value > latest.value):
+            latest = call
+        elif not is_end and latest and call.value < latest.value + (0 if call.is_read else 1):
+            raise Failure(f"not linearizable: {call} began after {latest} had ended")
+    writes = {call.value: call for call in answered if not call.is_read}
+    for read in answered:
+        if read.is_read and read.value in writes and writes[read.value].began > read.ended:
+            raise Failure(f"not linearizable: {read} has seen {writes[read.value]}, which began later")
+
+
+def check_counts(calls, report):
+    writes = collections.defaultdict(list)
+    for call in calls:
+        if not call.is_read:
+            writes[call.writer].append(call)
+    totals = [call.value for call in calls if call.outcome == "ok" and not call.is_read]
+    if len(set(totals)) < len(totals):
+        raise Failure("two writes have returned the same total, so one of them was lost")
+    for writer, own in writes.items():
+        count, disorders = report.get(writer, (0, 0))
+        outcomes = collections.Counter(call.outcome for call in own)
+        if disorders or not outcomes["ok"] <= count <= outcomes["ok"] + outcomes["unknown"]:
+            raise Failure(f"{writer} has {count} writes, {disorders} of them repeated or out of order, but its outcomes are {dict(outcomes)}")
+
+
+def await_writes(nodes, number):
+    for node in nodes:
+        attempts = iter(range(number * 1000, (number + 1) * 1000))
+        wait_for(lambda: node.ask(f"ADD probe-{node.name} {next(attempts)}").startswith("ok"), f"a write at {node.name}")
+
+
+def run(options, work, nodes):
+    rng = random.Random(options.seed)
+    faults = Faults(nodes, work, rng)
+    kinds = [name for name in vars(Faults) if not name.startswith("_")]
+    plan = [kind for _ in range(0, options.faults, len(kinds)) for kind in rng.sample(kinds, len(kinds))][:options.faults]
+    faults._start(nodes)
+    for number, kind in enumerate(plan, 1):
+        leader = await_leader(nodes)
+        victim = leader if rng.random() < 0.6 else rng.choice(nodes)
+        print(f"{time.monotonic():.3f} fault {number}: {kind} at {victim.name}{' (the leader)' * (victim is leader)}", flush=True)
+        getattr(faults, kind)(victim)
+        await_writes(nodes, number)
+    for node in nodes:
+        node.ask("rest")
+    await_writes(nodes, len(plan) + 1)  # each node has now executed all its earlier writes
+    lines = nodes[0].ask("REPORT").removeprefix("ok ").split(";")
+    for node in nodes:
+        node.stop()
+    calls = read_history(work)
+    check_counts(calls, {writer: (int(count), int(disorders)) for writer, count, disorders in map(str.split, lines[:-1])})
+    check_real_time([call for call in calls if call.outcome == "ok"])
+    outcomes = collections.Counter(f"{'reads' if call.is_read else 'writes'} {call.outcome}" for call in calls)
+    print(f"{len(plan)} faults: every write counted exactly and in order, and the reads are linearizable")
+    print(", ".join(f"{count} {name}" for name, count in sorted(outcomes.items())))
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program")
+    parser.add_argument("faults", type=int, nargs="?", default=200)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="repeats the choice of faults, but not their timing")
+    options = parser.parse_args()
+    print(f"seed {options.seed}")
+    work = pathlib.Path(tempfile.mkdtemp(prefix="troupe-node-faults-"))
+    nodes = make_nodes(options.program, {name: f"{host}:7101" for name, host in HOSTS.items()}, work, work, 100_000, str(work))
+    for node in nodes:
+        node.prefix = ["ip", "netns", "exec", node.name]
+    try:
+        build_machines(work)
+        run(options, work, nodes)
+    except Failure as failure:
+        return f"FAILED: {failure}\nThe logs and the histories are in {work}"
+    except subprocess.CalledProcessError as error:
+        return f"FAILED: {error.cmd[-1]}\n{error.stderr.decode()}"
+    finally:
+        for node in nodes:
+            node.kill()
+    shell("umount " + " ".join(HOSTS), work)
+    shutil.rmtree(work)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,56 @@
+#pragma once
+// One start of a node on a simulated machine: the `node_runtime` of `troupe::node`, with virtual connections,
+// a virtual disk and virtual time. Private to networked_cluster.
+
+#include "actors/node/node_runtime.hpp"
+#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/virtual_connection.hpp"
+
+namespace troupe::testkit {
+
+class networked_cluster::simulated_node final : public node_process, actors::node_host {
+ public:
+  /// @throws disk::disk_error if the node refuses to start
+  simulated_node(networked_cluster& cluster, virtual_node& machine);
+  /// Closes the connections, and leaves the pending requests without a known outcome.
+  ~simulated_node() override;
+
+  actors::replica* actors() override { return runtime_.replica(); }
+  std::uint64_t checksum() const override;
+  void read_queued_input() override;
+  void on_idle() override;
+
+  /// Submits a tracked request, and returns its MID.
+  std::string submit(request_number number);
+  const node_status& status() const { return runtime_.status(); }
+  void reset_connections();
+  /// Makes the open connections discard what this node sends, or what it is sent.
+  void silence_connections(bool inbound);
+
+ private:
+  instant now() override { return machine_.clock.to_local(cluster_.now()); }
+  void schedule(duration delay, std::function<void()> action) override;
+  void dial(replica_id peer) override;
+  actors::storage& open_log(const disk::log_identity& identity) override;
+  void on_reply(actors::request_ticket ticket, reply result) override;
+  void on_status(const node_status&) override {}
+  void on_sending(replica_id to, const peer_message& message) override;
+  void on_receiving(const actors::peer_events& events) override;
+
+  actors::node_runtime_setup make_setup();
+  void finish_dial(replica_id peer);
+  std::shared_ptr<virtual_connection> make_end(replica_id remote);
+  /// Runs the action as soon as the thread of Raft runs.
+  void input(std::function<void()> action);
+  void run(const std::function<void()>& action);
+
+  networked_cluster& cluster_;
+  virtual_node& machine_;
+  std::deque<std::pair<std::function<void()>, trace::context>> queued_input_;
+  std::vector<std::weak_ptr<virtual_connection>> ends_;
+  std::map<actors::request_ticket, request_number> pending_;
+  actors::request_ticket last_ticket_ = 0;
+  mutable actors::node_runtime runtime_;
+};
+
+} // namespace troupe::testkit
