@@ -10,6 +10,7 @@ namespace troupe::resp {
 namespace {
 
 constexpr std::chrono::milliseconds closer_check_interval(250);
+constexpr std::chrono::milliseconds slow_reply_time(500);
 
 /// Whether the client waits for the reply to a command that takes elements, such as LPOP, BRPOP or BLMOVE.
 bool is_popping(const connection& client) {
@@ -39,6 +40,7 @@ void role_change_closer::on_status() {
     return;
   for (const auto& [id, client] : clients_.all())
     serve_until_.emplace(id, node_.now() + max_busy_time);
+  role_changed_at_ = node_.now();
   begin_closing();
 }
 
@@ -59,15 +61,40 @@ bool role_change_closer::is_worker(const connection& client) const {
          (is_popping(client) || pops_.is_holding_for(client.id()));
 }
 
+/// A command that was blocked until the role changed has waited for the node only since then.
+bool role_change_closer::is_kept_waiting(connection& client) const {
+  const auto& requests = client.requests;
+  const auto* const oldest = client.output.replies.find(client.output.replies.first_ticket());
+  if (oldest == nullptr || !oldest->is_in_router || requests.is_blocked() || requests.is_exporting())
+    return false;
+  const auto since = requests.last == request_state::unblocked ? role_changed_at_ : oldest->started_at;
+  return node_.now() >= since + slow_reply_time;
+}
+
+/// After its answer, a worker gets time to read its job, and to record it.
+void role_change_closer::check_slowness() {
+  const auto now = node_.now();
+  const auto is_waiting = [this](const auto& entry) {
+    return serve_until_.contains(entry.first) && is_kept_waiting(*entry.second);
+  };
+  if (!settings_.redelivered_keys.empty() && now < role_changed_at_ + max_slow_time &&
+      std::ranges::any_of(clients_.all(), is_waiting)) {
+    slow_until_ = now + pop_tracker::hold_time;
+    workers_deadline_ = now + max_busy_time;
+  }
+  is_slow_ = now < slow_until_;
+}
+
 /// Lists the workers, and wakes all connections. If there is no worker, the others begin to close.
 void role_change_closer::find_workers() {
+  check_slowness();
   workers_.clear();
   for (const auto& [id, client] : clients_.all()) {
     node_.wake(id);
     if (node_.now() < workers_deadline_ && is_worker(*client))
       workers_.insert(id);
   }
-  if (!workers_.empty()) // the time to become idle has not begun yet
+  if (awaits_workers()) // the time to become idle has not begun yet
     for (auto& [id, deadline] : serve_until_)
       deadline = node_.now() + max_busy_time;
   else if (is_shutting_down_)
@@ -97,7 +124,7 @@ bool role_change_closer::awaits_confirmation(const connection& client) const {
 void role_change_closer::advance() {
   if (node_.now() < next_check_at_)
     return;
-  if (!workers_.empty())
+  if (awaits_workers())
     find_workers();
   for (const auto& [id, deadline] : serve_until_)
     node_.wake(id);
@@ -107,7 +134,7 @@ void role_change_closer::advance() {
       sockets_.close(next->first);
     next = is_due ? lingering_.erase(next) : std::next(next);
   }
-  const bool is_done = workers_.empty() && serve_until_.empty() && lingering_.empty();
+  const bool is_done = !awaits_workers() && serve_until_.empty() && lingering_.empty();
   next_check_at_ = is_done ? monotonic_micros::max() : node_.now() + closer_check_interval;
 }
 

@@ -27,6 +27,9 @@ class role_change_closer {
   /// A connection that is never idle for this long is not read any further. Nor do the others wait longer
   /// for the workers.
   static constexpr monotonic_micros max_busy_time = std::chrono::seconds(2);
+  /// With `redeliver-pops`, that wait begins anew while this node is slow to answer, for at most this long. A
+  /// worker may be stuck in a request on one connection, while its next job lies unread on another.
+  static constexpr monotonic_micros max_slow_time = std::chrono::seconds(20);
   /// How long the third step may take.
   static constexpr monotonic_micros max_linger_time = std::chrono::seconds(30);
 
@@ -45,7 +48,7 @@ class role_change_closer {
   /// Ends the first step if it is due. Call after the connection's output has been passed to its socket.
   /// @param is_reading  the socket is being read, so no input is waiting in it
   void check(connection& client, bool is_reading) {
-    if (!workers_.empty())
+    if (awaits_workers())
       check_worker(client);
     else if (!serve_until_.empty())
       stop_if_idle(client, is_reading);
@@ -57,7 +60,7 @@ class role_change_closer {
   ///   step in every topology
   void close_socket(const connection& client, bool is_reading, bool has_popped);
   /// Whether the other connections are still served for the sake of a worker.
-  bool awaits_workers() const { return !workers_.empty(); }
+  bool awaits_workers() const { return !workers_.empty() || is_slow_; }
   /// Whether a worker is still served, or its socket is in the third step. A shutdown waits for that.
   bool has_worker() const;
   /// For input that belongs to no connection.
@@ -73,6 +76,8 @@ class role_change_closer {
     return is_shutting_down_ || serve_until_.contains(client.id());
   }
   bool is_worker(const connection& client) const;
+  bool is_kept_waiting(connection& client) const;
+  void check_slowness();
   void begin_closing();
   void find_workers();
   void check_worker(connection& client);
@@ -86,6 +91,9 @@ class role_change_closer {
   const pop_tracker& pops_;
   std::optional<bool> was_primary_;
   bool is_shutting_down_ = false;
+  bool is_slow_ = false; ///< a client has been kept waiting within the last `pop_tracker::hold_time`
+  monotonic_micros slow_until_{0};
+  monotonic_micros role_changed_at_{0};
   std::set<client_id> workers_;                       ///< that the other connections wait for
   monotonic_micros workers_deadline_{0};              ///< when that wait ends
   std::map<client_id, monotonic_micros> serve_until_; ///< the connections in the first two steps

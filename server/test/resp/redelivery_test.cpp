@@ -145,6 +145,23 @@ TEST_CASE_FIXTURE(closing_fixture, "held pops: a stuck worker delays the other c
   CHECK(has_ended(first));
 }
 
+TEST_CASE_FIXTURE(closing_fixture,
+                  "held pops: a slow node closes no connection of a worker that waits for it") {
+  send(second, "LPOP jobs"); // the worker does not read this job while its write is unanswered
+  hold();
+  send(first, "HDEL unacked earlier");
+  advance(1'100ms);
+  set_leader(true);
+  for (int i = 0; i < 12; ++i)
+    advance(250ms);
+  CHECK_FALSE(has_ended(third));
+  step_all();
+  advance(500ms);
+  CHECK_FALSE((has_ended(first) || has_ended(third)));
+  advance(750ms);
+  CHECK((has_ended(first) && has_ended(second) && has_ended(third)));
+}
+
 TEST_CASE_FIXTURE(worker_fixture, "held pops: a shutdown waits until the confirmation is applied") {
   send(second, "LPOP jobs");
   hold();
