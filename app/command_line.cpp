@@ -3,6 +3,7 @@
 #include "app/version.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <charconv>
 #include <csignal>
@@ -262,6 +263,9 @@ exit_message out_of_memory;
 
 /// Exits directly: std::bad_alloc would terminate a worker thread, or be swallowed by an actor.
 [[noreturn]] void on_out_of_memory() {
+  static std::atomic_flag is_exiting;
+  while (is_exiting.test_and_set()) // another thread reports it, and ends the process
+    ::pause();
   [[maybe_unused]] const auto ignored =
       ::write(STDERR_FILENO, out_of_memory.text.data(), out_of_memory.text.size());
   ::_exit(out_of_memory.status);
