@@ -9,7 +9,8 @@ namespace {
 class shrinker {
  public:
   shrinker(schedule plan, const std::string& invariant, const rerun_fn& rerun, std::size_t max_reruns)
-      : best_(std::move(plan)), invariant_(invariant), rerun_(rerun), max_reruns_(max_reruns) {}
+      : original_(plan.requests), best_(std::move(plan)), invariant_(invariant), rerun_(rerun),
+        max_reruns_(max_reruns) {}
 
   shrink_result run(bool removes_groups) {
     // Iterate to a fixed point: removing a fault can make requests unnecessary, and vice versa.
@@ -17,7 +18,7 @@ class shrinker {
     while (smaller && !exhausted()) {
       smaller = reduce(best_.faults);
       smaller = reduce(best_.requests) || smaller;
-      smaller = smaller || (removes_groups && remove_groups());
+      smaller = smaller || (removes_groups && (remove_groups() || replace_range()));
     }
     return {std::move(best_), reruns_, !exhausted()};
   }
@@ -60,6 +61,33 @@ class shrinker {
     return items.size() < before;
   }
 
+  /// Returns one removed request for each command that the remaining ones have.
+  std::vector<planned_request> spare_requests() const {
+    const auto& items = best_.requests;
+    std::vector<planned_request> spares;
+    for (const auto& request : original_)
+      if (std::ranges::count(items, request.number, &planned_request::number) == 0 &&
+          std::ranges::count(items, request.command, &planned_request::command) > 0 &&
+          std::ranges::count(spares, request.command, &planned_request::command) == 0)
+        spares.push_back(request);
+    return spares;
+  }
+
+  /// Tries to replace a range of requests with a single one, the longest range first.
+  bool replace_range() {
+    auto& items = best_.requests;
+    const auto spares = spare_requests();
+    for (auto length = std::ssize(items) - 1; length >= 2; --length)
+      for (std::ptrdiff_t first = 0; first + length <= std::ssize(items) && !exhausted(); ++first)
+        for (const auto& spare : spares) {
+          auto shorter = items;
+          *shorter.erase(shorter.begin() + first, shorter.begin() + first + length - 1) = spare;
+          if (try_instead(items, shorter))
+            return true;
+        }
+    return false;
+  }
+
   /// Replaces `items` with `fewer`, if the run then still fails.
   template <class Item>
   bool try_instead(std::vector<Item>& items, std::vector<Item>& fewer) {
@@ -75,6 +103,7 @@ class shrinker {
     return rerun_(best_) == invariant_;
   }
 
+  std::vector<planned_request> original_;
   schedule best_;
   const std::string& invariant_;
   const rerun_fn& rerun_;

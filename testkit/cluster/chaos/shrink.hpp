@@ -21,7 +21,8 @@ shrink_result shrink(schedule plan, const std::string& invariant, const rerun_fn
                      std::size_t max_reruns);
 
 /// Like `shrink`, but also removes any two requests, and any consecutive ones, once few are left. Commands
-/// that undo each other, such as a push and a pop, can only be removed together.
+/// that undo each other, such as a push and a pop, can only be removed together. It then tries to replace
+/// consecutive ones with one that it has removed, which cuts a detour short.
 shrink_result shrink_sequence(schedule plan, const std::string& invariant, const rerun_fn& rerun,
                               std::size_t max_reruns);
 
