@@ -14,12 +14,17 @@ class node_port : public peer_link {
   virtual void send_to_node(replica_id to, node_message message) = 0;
   /// Called once for each submission, unless the replica stops first.
   virtual void on_reply(request_ticket ticket, reply result) = 0;
-  /// Whether the application keeps up with the replies.
-  virtual bool has_room_for_replies() = 0;
+  /// While this is false, no further request is sent to the leader.
+  virtual bool may_send_requests() = 0;
   /// The leader has changed, or the session has been opened.
   virtual void on_forwarder_changed(replica_id leader, bool is_session_open) = 0;
   /// The router is not stuck in the state machine.
   virtual void on_router_progress() = 0;
+  virtual void on_members(node_members applied) = 0;
+  virtual void on_state_hash(replica_id from, const state_hash& hash) = 0;
+  virtual void on_entries_lost(replica_id from) = 0;
+  /// The members with which this node has working connections, and itself.
+  virtual std::vector<replica_id> reachable_members() = 0;
 };
 
 /// The transports on which a replica sends. They must outlive the replica.
@@ -60,6 +65,8 @@ class network_adapter : public actor_base<network_actor, replica_handles> {
   // ---- only in a node
   void on_peer_event(peer_events::event& event);
   void on_node_messages(from_node& received);
+  void pass_to_router(std::vector<node_request> requests);
+  void on_answer(replica_id from, node_message message);
   void reply_to_node(client_reply& answer);
   void deliver(replica_id to, node_message message);
   void poll_forwarder();

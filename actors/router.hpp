@@ -24,10 +24,15 @@ namespace troupe::actors {
 /// not.
 class router : public actor_base<router_actor, replica_handles> {
  public:
-  /// @param progress  set in a node: what the router reports to Raft, apart from the applied index
+  struct node_settings {
+    session_id session; ///< of this start
+    duration max_call_time;
+  };
+
+  /// @param node  set in a node
   router(caf::actor_config& config, handles_ptr<replica_handles> actors, replica_id self,
          std::unique_ptr<exactly_once> machine, router_options options, host node_host,
-         std::optional<raft::apply_progress> progress = std::nullopt);
+         std::optional<node_settings> node = std::nullopt);
   const char* name() const override { return "router"; }
   behavior_type make_behavior() override;
 
@@ -57,7 +62,7 @@ class router : public actor_base<router_actor, replica_handles> {
   void on_request(node_request request);
   void on_node_request(node_request& request);
   void on_open_session(const open_session& request);
-  bool is_node() const { return progress_.has_value(); }
+  bool is_node() const { return node_.has_value(); }
   bool is_read(const node_request& request) const;
   void flush_to_raft();
   bool try_reply_locally(node_request& request);
@@ -71,7 +76,9 @@ class router : public actor_base<router_actor, replica_handles> {
   void apply(const committed& commit);
   void apply_client_write(const raft::entry& entry, const node_request& write, bool should_reply);
   void apply_node_write(const raft::entry& entry, const node_request& write, bool should_reply);
-  void apply_open_session(const open_session& request, bool should_reply);
+  void apply_bookkeeping(const raft::entry& entry, bool should_reply);
+  void on_admin_executed(const node_request& write);
+  void publish_members();
   void reply_from_session(const node_request& write);
   void report_progress();
   void complete_write(const raft::entry& entry);
@@ -88,8 +95,10 @@ class router : public actor_base<router_actor, replica_handles> {
 
   replica_id self_;
   router_options options_;
-  std::optional<raft::apply_progress> progress_;
-  instant reported_at_; ///< the last `raft::apply_progress`
+  std::optional<node_settings> node_;
+  bool has_new_members_ = false; ///< the network actor has not got them yet
+  term_number published_in_;     ///< the term in which Raft has got the current members; 0 if it has not
+  instant reported_at_;          ///< the last `raft::apply_progress`
 
   raft::soft_state soft_state_;
   std::unique_ptr<exactly_once> machine_;

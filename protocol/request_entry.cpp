@@ -6,13 +6,26 @@ namespace troupe {
 
 namespace {
 
-struct session_entry {
-  /// A request begins with the length of its client's name, which cannot be this.
-  static constexpr std::uint32_t not_a_request = UINT32_MAX;
-  std::uint32_t marker = not_a_request;
-  open_session request;
-  TROUPE_FIELDS("session_entry", marker, request);
+/// A request begins with the length of its client's name, which cannot be one of these.
+constexpr std::uint32_t session_marker = UINT32_MAX;
+constexpr std::uint32_t admission_marker = UINT32_MAX - 1;
+
+template <class Content>
+struct marked_entry {
+  std::uint32_t marker = 0;
+  Content content{};
+  TROUPE_FIELDS("marked_entry", marker, content);
 };
+
+template <class Content>
+std::optional<Content> decode_marked(const raft::entry_data& data, std::uint32_t marker) {
+  encoding::reader in(data.view());
+  Content content;
+  if (in.raw<std::uint32_t>() != marker)
+    return std::nullopt;
+  encoding::serializer<Content>::read(in, content);
+  return in.is_at_end() ? std::optional(std::move(content)) : std::nullopt;
+}
 
 } // namespace
 
@@ -37,7 +50,7 @@ std::optional<node_request> decode_node_request(const raft::entry_data& data) {
 
 std::optional<client_request> decode_request(const raft::entry_data& data) {
   auto request = decode_node_request(data);
-  if (!request)
+  if (!request || request->is_admin())
     return std::nullopt;
   return client_request{std::move(request->id), std::move(request->command)};
 }
@@ -53,16 +66,19 @@ std::optional<client_request> decode_request(const raft::entry& entry) {
 }
 
 raft::entry_data encode_open_session(const open_session& request) {
-  return encoding::to_entry_data(session_entry{.request = request});
+  return encoding::to_entry_data(marked_entry<open_session>{session_marker, request});
+}
+
+raft::entry_data encode_admit_member(const admit_member& join) {
+  return encoding::to_entry_data(marked_entry<admit_member>{admission_marker, join});
+}
+
+std::optional<admit_member> decode_admit_member(const raft::entry_data& data) {
+  return decode_marked<admit_member>(data, admission_marker);
 }
 
 std::optional<open_session> decode_open_session(const raft::entry_data& data) {
-  encoding::reader in(data.view());
-  session_entry entry;
-  encoding::serializer<session_entry>::read(in, entry);
-  if (!in.is_at_end() || entry.marker != session_entry::not_a_request)
-    return std::nullopt;
-  return entry.request;
+  return decode_marked<open_session>(data, session_marker);
 }
 
 std::optional<open_session> decode_open_session(const raft::entry& entry) {

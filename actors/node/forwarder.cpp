@@ -62,15 +62,15 @@ void forwarder::on_connected(replica_id peer, instant now) {
 
 void forwarder::on_message(node_message message, instant now) {
   std::visit(overloaded{[&](client_ok& answer) { on_answer(answer); },
-                        [&](const client_redirect& refusal) { on_refusal(refusal.id, nullptr, now); },
-                        [&](const client_fail& refusal) { on_refusal(refusal.id, &refusal.reason, now); },
-                        [&](const write_skipped& refusal) { on_refusal(refusal.id, nullptr, now); },
-                        [&](const current_session& answer) { on_session(answer.session, now); },
-                        [&](const session_closed& refusal) {
+                        [&](client_redirect& refusal) { on_refusal(refusal.id, nullptr, now); },
+                        [&](client_fail& refusal) { on_refusal(refusal.id, &refusal.reason, now); },
+                        [&](write_skipped& refusal) { on_refusal(refusal.id, nullptr, now); },
+                        [&](current_session& answer) { on_session(answer.session, now); },
+                        [&](session_closed& refusal) {
                           if (find(refusal.id).first)
                             state_ = session_state::replaced;
                         },
-                        [](const node_request&) {}, [](const open_session&) {}},
+                        [](const auto&) {}},
              message);
 }
 
@@ -190,7 +190,7 @@ void forwarder::send_queued(instant now) {
     sent_bytes_ += next.command.total_bytes();
     node_request request{std::move(next.id), std::move(next.command)};
     if (!next.is_read)
-      request.sequence = write_sequence{session_, ++last_number_};
+      request.sequence = write_sequence{session_, ++last_number_, 0, next.is_admin};
     auto& requests = next.is_read ? reads_ : writes_;
     send(requests
              .emplace_hint(requests.end(), next.ticket, sent_request{std::move(request), next.deadline, now})

@@ -23,7 +23,8 @@ struct submission {
   bool is_read = false;
   instant deadline;   ///< on the node's clock. It must not be before that of an earlier ticket
   request_id id = {}; ///< see `make_request_id`
-  TROUPE_FIELDS("submission", id, command);
+  encoding::added<1, bool> is_admin = {}; ///< see `write_sequence`
+  TROUPE_FIELDS("submission", id, command, is_admin);
 };
 
 /// Follows the leader that its own Raft knows, and sends every unanswered request again, in order, whenever

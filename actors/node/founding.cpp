@@ -1,6 +1,7 @@
 #include "actors/node/founding.hpp"
 
 #include "actors/disk/metadata_file.hpp"
+#include "protocol/cluster/host_port.hpp"
 
 #include <fmt/format.h>
 
@@ -15,6 +16,11 @@ namespace {
   if (path.size() > 1 && path.ends_with('/'))
     path.pop_back();
   throw disk::disk_error(fmt::format("{}: {}", path, reason));
+}
+
+[[noreturn]] void throw_entries_lost(const disk::file_system& files) {
+  throw disk::log_damaged(files.path_of("") + ": lacks entries that this node had acknowledged, so it is an "
+                                              "older copy, or its disk does not keep what it has synced");
 }
 
 node_file create_node_file(disk::file_system& files, const node_identity& identity) {
@@ -40,6 +46,8 @@ node_file open_node_file(disk::file_system& files, const node_identity& identity
     refuse_directory(files, fmt::format("belongs to the node {}, not {}", file.name, identity.name));
   if (file.has_log && !disk::file_exists(files, disk::identity_name))
     disk::throw_missing(files, disk::identity_name, "this node has had a log");
+  if (file.has_lost_entries.value)
+    throw_entries_lost(files);
   if (!file.has_log) // the previous process may have stopped before the file's name was durable
     disk::write_metadata(files, file);
   return file;
@@ -47,81 +55,100 @@ node_file open_node_file(disk::file_system& files, const node_identity& identity
 
 } // namespace
 
-replica_id node_identity::id_of(std::string_view member) const {
-  const auto found = std::ranges::find(members, member, &cluster::listed_member::name);
-  return found == members.end() ? no_replica
-                                : replica_id{static_cast<std::uint16_t>(found - members.begin())};
-}
-
-std::vector<replica_id> node_identity::ids() const {
-  std::vector<replica_id> all;
-  for (std::size_t position = 0; position < members.size(); ++position)
-    all.push_back({static_cast<std::uint16_t>(position)});
-  return all;
-}
-
 founding::founding(disk::file_system& files, const node_identity& identity)
     : files_(files), identity_(identity), file_(open_node_file(files, identity)),
-      bootstrapper_({.name = identity.name,
-                     .list = identity.members,
-                     .first_id = {0},
-                     .list_option = "initial_cluster"},
-                    file_.bootstrap, files.random_key()) {
-  check_founders();
+      bootstrapper_(
+          {.name = identity.name, .list = identity.listed, .first_id = {0}, .list_option = "initial_cluster"},
+          file_.bootstrap, files.random_key()) {
+  check_address();
 }
 
 /// A copy of a directory at another address would vote under the id of its original.
-void founding::check_founders() const {
+void founding::check_address() const {
   if (!is_done())
     return;
-  std::vector<cluster::listed_member> founders;
-  std::string text;
-  for (const auto& founder : file_.bootstrap.outcome->founders) {
-    founders.push_back({founder.name, founder.address});
-    text += fmt::format("{}{}={}", text.empty() ? "" : ",", founder.name, founder.address);
-  }
-  if (founders != identity_.members)
+  const auto& address =
+      has_joined() ? file_.joined_at.value : outcome().founders.at(outcome().self.value).address;
+  if (address != identity_.self().address)
     refuse_directory(
-        files_, fmt::format("belongs to a cluster whose initial_cluster is {}. Neither the members nor their "
-                            "addresses can change",
-                            text));
+        files_, fmt::format("belongs to {} at {}, not at {}. Use that address. Only if a majority of the "
+                            "voters runs without this node can it move, with an empty directory",
+                            identity_.name, address, identity_.self().address));
 }
 
-/// The bootstrapper's contacts are the members without this one.
-std::size_t founding::contact_of(replica_id peer) const {
-  return peer < identity_.id() ? peer.value : peer.value - 1U;
+std::vector<endpoint> founding::contacts() const {
+  std::vector<endpoint> all;
+  for (const auto& contact : bootstrapper_.contacts())
+    all.push_back(contact.member);
+  return all;
 }
 
-cluster::bootstrap_request founding::request_for(replica_id peer) const {
-  return bootstrapper_.request_for(contact_of(peer));
+std::optional<std::size_t> founding::position_of(const endpoint& contact) const {
+  const auto& all = bootstrapper_.contacts();
+  const auto found = std::ranges::find(all, contact, &cluster::bootstrapper::contact::member);
+  return found == all.end() ? std::nullopt : std::optional(static_cast<std::size_t>(found - all.begin()));
 }
 
-void founding::on_response(replica_id peer, cluster::bootstrap_response response) {
-  bootstrapper_.on_response(contact_of(peer), std::move(response));
+/// A member that only the leader cannot hear is not replaced.
+cluster::bootstrap_request founding::request_for(const endpoint& contact) const {
+  auto request = bootstrapper_.request_for(position_of(contact).value());
+  if (std::ranges::any_of(answers_of_members_, [](const auto& item) { return item.second.is_name_running; }))
+    request.join_cluster.clear();
+  return request;
 }
 
-void founding::on_unreachable(replica_id peer, std::string reason) {
-  bootstrapper_.on_failure(contact_of(peer), std::move(reason));
+void founding::on_answer(const endpoint& contact, frames::bootstrap_answer answer) {
+  const auto position = position_of(contact);
+  if (!position || answer.response.requester != directory() ||
+      answer.response.epoch != bootstrapper_.request_for(*position).epoch)
+    return;
+  bootstrapper_.on_response(*position, answer.response);
+  for (const auto& member : answer.members)
+    on_member_seen(member);
+  if (std::holds_alternative<cluster::cluster_exists>(answer.response.answer))
+    answers_of_members_.insert_or_assign(*position, std::move(answer));
+  else
+    answers_of_members_.erase(*position);
 }
 
-bool founding::advance() {
-  if (!bootstrapper_.advance(true))
+void founding::on_unreachable(const endpoint& contact, std::string reason) {
+  if (const auto position = position_of(contact)) {
+    bootstrapper_.on_failure(*position, std::move(reason));
+    answers_of_members_.erase(*position);
+  }
+}
+
+void founding::on_member_seen(const endpoint& member) {
+  if (member != identity_.self() && (identity_.uses_tls || is_loopback_host(host_part(member.address))))
+    bootstrapper_.on_member_seen(member);
+}
+
+bool founding::advance(bool may_found) {
+  if (!bootstrapper_.advance(may_found))
     return false;
   file_.bootstrap = bootstrapper_.state();
+  if (auto& result = file_.bootstrap.outcome; result && result->founders.empty()) {
+    file_.joined_at = {identity_.self().address};
+    for (const auto& [position, answer] : answers_of_members_)
+      if (std::get<cluster::cluster_exists>(answer.response.answer).cluster == result->cluster_name)
+        result->founders = answer.founders;
+  }
   disk::write_metadata(files_, file_);
-  check_founders();
+  check_address();
   return true;
 }
 
-/// A founder that is late recognizes the name of the cluster, and needs no id from it.
-cluster::bootstrap_response founding::respond(const cluster::bootstrap_request& request) const {
-  if (!is_done())
-    return bootstrapper_.respond(request);
-  return {request.directory, request.epoch,
-          cluster::cluster_exists{
-              .cluster = cluster_name(),
-              .refusal = "it was founded with another directory of this name. Start the node on that "
-                         "one. If it is lost, leave the node stopped"}};
+disk::log_identity founding::log_identity() const {
+  disk::log_identity identity{outcome().self, {}, outcome().cluster_name};
+  for (const auto& founder : outcome().founders)
+    identity.cluster.push_back(founder.id);
+  return identity;
+}
+
+void founding::on_entries_lost() {
+  file_.has_lost_entries = {true};
+  disk::write_metadata(files_, file_);
+  throw_entries_lost(files_);
 }
 
 void founding::on_log_created() {
@@ -134,10 +161,9 @@ std::string describe_node_error(const std::exception& error, const node_identity
     return error.what();
   return fmt::format(
       "{}. {}", error.what(),
-      identity.members.size() > 1
-          ? "Leave this node stopped: the others go on while a majority of them runs. Starting it with an "
-            "older "
-            "copy of its directory can lose acknowledged writes"
+      identity.listed.size() > 1
+          ? "Move the directory away, and start the node with an empty one. It then joins in place of its "
+            "former self, while a majority of the voters runs without it. Never start it on an older copy"
           : "Replace the directory with an older copy, which loses the writes since then, or empty it, which "
             "deletes the state");
 }

@@ -1,15 +1,36 @@
 #include "actors/node/frames.hpp"
 
+#include "protocol/cluster/bootstrapper.hpp"
 #include "protocol/cluster/framing.hpp"
+#include "protocol/cluster/host_port.hpp"
 #include "protocol/validation.hpp"
 
 namespace troupe::actors::frames {
 
 namespace {
 
+bool is_valid(const endpoint& node) {
+  const auto address = parse_host_port(node.address);
+  return cluster::is_valid_member_name(node.name) && address && address->port != 0;
+}
+
+bool is_valid(const bootstrap_answer& answer) {
+  replica_id next{0};
+  for (const auto& founder : answer.founders)
+    if (founder.id.value != next.value++ || !is_valid(endpoint{founder.name, founder.address}))
+      return false;
+  const auto* const existing = std::get_if<cluster::cluster_exists>(&answer.response.answer);
+  return (!existing || (!answer.founders.empty() && cluster::is_valid_member_name(existing->cluster))) &&
+         std::ranges::all_of(answer.members, [](const endpoint& member) { return is_valid(member); });
+}
+
 std::string_view problem_of(const frame& decoded) {
   if (const auto* const raft = std::get_if<for_raft>(&decoded))
     return validate_message(raft->message);
+  if (const auto* const handshake = std::get_if<hello>(&decoded))
+    return is_valid(handshake->sender) ? "" : "its name or its address is invalid";
+  if (const auto* const answer = std::get_if<bootstrap_answer>(&decoded))
+    return is_valid(*answer) ? "" : "it names invalid members";
   const auto* const node = std::get_if<for_node>(&decoded);
   const auto* const request = node ? std::get_if<node_request>(&node->message) : nullptr;
   return request && request->command.empty() ? "a request has no command" : "";

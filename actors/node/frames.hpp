@@ -1,40 +1,61 @@
 #pragma once
 // What nodes send to each other. Each node dials every other one, and sends on that connection. It begins
-// with a `hello`, and waits for a `welcome`. Afterwards only `echo` and `receipt` travel against its flow.
+// with a `hello`, and waits for a `welcome`. Afterwards only answers travel against its flow.
 
 #include "protocol/cluster/bootstrap_messages.hpp"
 #include "protocol/cluster/connection_monitor.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/node_messages.hpp"
 
+namespace troupe::actors {
+/// A name, and the address at which that node is dialed.
+using endpoint = cluster::listed_member;
+} // namespace troupe::actors
+
 namespace troupe::actors::frames {
 
 /// Increment it for a change that a running cluster could not follow.
-inline constexpr std::uint32_t protocol_version = 1;
+inline constexpr std::uint32_t protocol_version = 2;
 
 /// Large enough for a log entry with the largest command, or for the largest reply.
 inline constexpr std::size_t max_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_bytes = 4 << 10;
+/// Large enough for a `bootstrap_answer`.
+inline constexpr std::size_t max_answer_bytes = 64 << 10;
 
 // The codes of the handshake differ from all of the server's, so neither takes the other for a peer.
 
+/// Which directory a node runs on.
+struct credentials {
+  cluster::directory_id directory = 0;
+  replica_id id = no_replica; ///< until it is a member
+  bool operator==(const credentials&) const = default;
+  TROUPE_FIELDS("credentials", directory, id);
+};
+
+/// `hello` and `refusal` change only by added fields, so that any version can say why it refuses.
 struct hello {
   std::uint32_t version = protocol_version;
   std::string application;
-  std::string cluster; ///< empty until the sender has founded it
-  cluster::listed_member sender;
+  std::string cluster; ///< empty until the sender is a member
+  endpoint sender;
   std::string receiver; ///< the name of the node that the sender has dialed
-  TROUPE_CODED_FIELDS("hello", 64, version, application, cluster, sender, receiver);
+  encoding::added<1, frames::credentials> credentials;
+  TROUPE_CODED_FIELDS("hello", 64, version, application, cluster, sender, receiver, credentials);
 };
 
+/// It is sent again when the receiver of the connection gets its id.
 struct welcome {
-  TROUPE_CODED_FIELDS("welcome", 65);
+  credentials receiver;
+  TROUPE_CODED_FIELDS("welcome", 65, receiver);
 };
 
 /// The other answer to a `hello`. Its receiver closes the connection.
 struct refusal {
   std::string reason;
-  TROUPE_CODED_FIELDS("refusal", 66, reason);
+  encoding::added<1, bool> is_other_cluster = {};
+  encoding::added<2, bool> has_left = {}; ///< the refused node is a former member, whose vote is not needed
+  TROUPE_CODED_FIELDS("refusal", 66, reason, is_other_cluster, has_left);
 };
 
 /// Shows that a connection works. The receiver sends it back.
@@ -52,14 +73,22 @@ struct for_node {
   TROUPE_CODED_FIELDS("for_node", 69, message);
 };
 
-/// Its answer, a `bootstrap_response`, takes the connection in the other direction.
 struct for_founding {
   cluster::bootstrap_request request;
   TROUPE_CODED_FIELDS("for_founding", 70, request);
 };
 
+/// The answer to `for_founding`. Only a member sets more than `response`.
+struct bootstrap_answer {
+  cluster::bootstrap_response response;
+  std::vector<cluster::initial_member> founders = {}; ///< the log begins with these members
+  std::vector<endpoint> members = {};                 ///< so that a joining node finds the leader
+  bool is_name_running = false; ///< it hears from a member with the name of the requester
+  TROUPE_CODED_FIELDS("bootstrap_answer", 71, response, founders, members, is_name_running);
+};
+
 using frame = std::variant<for_raft, for_node, hello, welcome, refusal, echo, cluster::receipt, for_founding,
-                           cluster::bootstrap_response>;
+                           bootstrap_answer>;
 
 /// Appends the frame, with its length.
 void encode(std::string& out, const frame& message);

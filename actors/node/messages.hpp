@@ -3,6 +3,7 @@
 // sends each.
 
 #include "actors/node/forwarder.hpp"
+#include "actors/state/node_members.hpp"
 #include "protocol/raft/step.hpp"
 
 namespace troupe::actors {
@@ -35,11 +36,17 @@ struct from_node {
   TROUPE_FIELDS("from_node", from, messages);
 };
 
-/// An answer of the router that is about a session. Its other answers are `send_reply`.
+/// An answer of the router that is about a session, or is a `state_hash`. Its other answers are `send_reply`.
 struct to_node {
   replica_id to;
   node_message message;
   TROUPE_FIELDS("to_node", to, message);
+};
+
+/// The members, as of the last entry that the router has applied.
+struct members_changed {
+  node_members table;
+  TROUPE_FIELDS("members_changed", table);
 };
 
 /// A deadline of the forwarder may have passed.

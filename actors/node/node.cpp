@@ -13,6 +13,7 @@
 #include "actors/node/node_runtime.hpp"
 #include "actors/node/node_trace.hpp"
 #include "actors/node/options_check.hpp"
+#include "actors/node/stored_state.hpp"
 #include "actors/node/tcp_connector.hpp"
 
 #include <boost/asio/post.hpp>
@@ -56,8 +57,18 @@ namespace actors {
 struct caller {
   std::function<void(reply)> on_reply{};
   std::optional<std::promise<reply>> promise{};
+  std::optional<std::promise<state_comparison>> comparison{};
+  bool is_admin = false;
   std::size_t bytes = 0; ///< that the request counts for in `max_pending_bytes`
   bool is_read = false;
+
+  /// Sets the future, if there is one. A comparison gets a reply only if it has failed.
+  void fulfil(reply result) {
+    if (promise)
+      promise->set_value(std::move(result));
+    else if (comparison)
+      comparison->set_value({.problem = std::move(result.value)});
+  }
 };
 
 } // namespace actors
@@ -97,11 +108,11 @@ class node::process final : actors::node_host {
   void schedule(duration delay, std::function<void()> action) override {
     parts_->raft_thread.actors().set_timer(now() + delay, std::move(action));
   }
-  void dial(replica_id peer) override {
-    parts_->sockets->dial(peer, checked_.identity.members.at(peer.value));
-  }
+  void dial(const actors::endpoint& peer) override { parts_->sockets->dial(peer); }
   actors::storage& open_log(const disk::log_identity& identity) override;
+  trace::recorder* open_trace(const disk::log_identity& identity) override;
   void on_reply(actors::request_ticket ticket, reply result) override;
+  void on_comparison(actors::request_ticket ticket, state_comparison result) override;
   bool has_room_for_replies() override { return waiting_reply_bytes_ <= options_.max_pending_bytes; }
   void on_status(const node_status& status) override;
   void before_sleep(net::loop_deputy& deputy);
@@ -156,8 +167,7 @@ void node::process::start() try {
   disk::create_private_directories(options_.data);
   files.emplace(options_.data.string(), disk::posix_file_system::access::exclusive);
   if (!checked_.trace_path.empty())
-    log(log_level::info,
-        "tracing to " + trace.emplace(checked_.trace_path, checked_.identity, *classifier_).path());
+    trace.emplace(checked_, *classifier_);
   auto raft = actors::node_raft_options();
   raft.seed = random_number();
   runtime.emplace(
@@ -183,8 +193,7 @@ void node::process::start() try {
 
 actors::host node::process::make_host() {
   return {.log = [this](log_level level, const std::string& text) { log(level, text); },
-          .fatal = [this](const std::string& reason) { fail(reason); },
-          .recorder = parts_->trace ? &parts_->trace->recorder() : nullptr};
+          .fatal = [this](const std::string& reason) { fail(reason); }};
 }
 
 void node::process::fail(const std::string& reason) {
@@ -197,6 +206,14 @@ actors::storage& node::process::open_log(const disk::log_identity& identity) {
   return parts_->storage.emplace(
       *parts_->log, [this] { parts_->storage->deliver_result(); },
       disk::background_storage::sync_mode::adaptive);
+}
+
+trace::recorder* node::process::open_trace(const disk::log_identity& identity) {
+  if (!parts_->trace)
+    return nullptr;
+  auto& recorder = parts_->trace->open(identity);
+  log(log_level::info, "tracing to " + parts_->trace->path());
+  return &recorder;
 }
 
 /// The peers would elect a leader anyway when the connections close, but only after their own requests had
@@ -282,15 +299,15 @@ void node::process::release() {
 
 void node::process::submit(command cmd, caller from) {
   bool is_read = false;
-  auto refusal = classify(cmd, is_read);
+  auto refusal = from.is_admin ? std::string() : classify(cmd, is_read);
   if (refusal.empty())
     refusal = enqueue(cmd, is_read, from);
   if (refusal.empty())
     return;
   reply result{outcome::no_effect, std::move(refusal)};
-  if (from.promise)
-    from.promise->set_value(std::move(result));
-  else if (from.on_reply)
+  if (!from.on_reply)
+    from.fulfil(std::move(result));
+  else
     callbacks_.run_or_post(
         [on_reply = std::move(from.on_reply), result = std::move(result)] { on_reply(result); });
 }
@@ -323,8 +340,10 @@ std::string node::process::enqueue(command& cmd, bool is_read, caller& from) {
     return fmt::format("too many requests are pending: they take {} bytes, and max_pending_bytes is {}",
                        pending, options_.max_pending_bytes);
   pending_bytes_ += from.bytes;
-  inbox_.emplace_back(actors::submission{++last_ticket_, std::move(cmd), is_read, now() + options_.timeout},
-                      std::move(from));
+  inbox_.emplace_back(
+      actors::submission{
+          ++last_ticket_, std::move(cmd), is_read, now() + options_.timeout, {}, {from.is_admin}},
+      std::move(from));
   if (inbox_.size() == 1)
     parts_->raft_thread.wake();
   return {};
@@ -354,9 +373,7 @@ void node::process::on_reply(actors::request_ticket ticket, reply result) {
   auto& from = found.mapped();
   if (!from.on_reply) {
     pending_bytes_ -= from.bytes;
-    if (from.promise)
-      from.promise->set_value(std::move(result));
-    return;
+    return from.fulfil(std::move(result));
   }
   waiting_reply_bytes_ += result.value.size();
   due_callbacks_.emplace_back(
@@ -365,6 +382,13 @@ void node::process::on_reply(actors::request_ticket ticket, reply result) {
         waiting_reply_bytes_ -= result.value.size();
         on_reply(std::move(result));
       });
+}
+
+void node::process::on_comparison(actors::request_ticket ticket, state_comparison result) {
+  if (auto found = callers_.extract(ticket)) {
+    pending_bytes_ -= found.mapped().bytes;
+    found.mapped().comparison->set_value(std::move(result));
+  }
 }
 
 void node::process::before_sleep(net::loop_deputy& deputy) {
@@ -461,6 +485,21 @@ std::future<reply> node::submit(command cmd) {
   return future;
 }
 
+std::future<reply> node::remove_member(std::string_view name) {
+  constexpr std::size_t max_bytes = 100; // more than any name has
+  caller from{.is_admin = true};
+  auto future = from.promise.emplace().get_future();
+  process_->submit({remove_member_command, name.substr(0, max_bytes)}, std::move(from));
+  return future;
+}
+
+std::future<state_comparison> node::compare_states() {
+  caller from{.is_admin = true};
+  auto future = from.comparison.emplace().get_future();
+  process_->submit({compare_states_command}, std::move(from));
+  return future;
+}
+
 bool node::wait_until_ready(std::chrono::milliseconds timeout) const {
   return process_->wait_until_ready(timeout);
 }
@@ -471,6 +510,16 @@ std::function<void(command, std::function<void(reply)>)> node::submitter() const
   return [target = process_](command cmd, std::function<void(reply)> on_reply) {
     target->submit(std::move(cmd), {.on_reply = std::move(on_reply)});
   };
+}
+
+loaded_state load_directory(const std::filesystem::path& data, std::string_view application,
+                            const state_machine_factory& make_state) {
+  if (!make_state)
+    throw std::invalid_argument("load_directory: make_state is empty");
+  disk::posix_file_system files(data.string(), disk::posix_file_system::access::unlocked);
+  if (files.is_locked_by_other_process())
+    throw disk::disk_error(data.string() + ": is in use. Stop its node first");
+  return actors::load_stored_state(files, application, never_null(make_state));
 }
 
 } // namespace troupe

@@ -34,8 +34,10 @@ struct node_options {
   state_machine_factory make_state;
   /// The name of this node, which must be a key of `initial_cluster`.
   std::string name;
-  /// The `HOST:PORT` of each member, by its name; 1 to 21 of them. It must be the same on all nodes, and at
-  /// every start. A host name is resolved whenever a node connects.
+  /// The `HOST:PORT` of each member, by its name; 1 to 21 of them. If all have empty directories and the same
+  /// list, they found a cluster. Otherwise an empty directory joins the cluster of any listed node, in place
+  /// of a silent member of its name. The list may change between starts, except for this node's own address.
+  /// A host name is resolved whenever a node connects.
   std::map<std::string, std::string> initial_cluster;
   /// The directory for the log and the snapshots. It is created if necessary, and belongs to this node alone.
   std::filesystem::path data;
@@ -65,7 +67,8 @@ struct node_options {
   /// Receives each line of the node's log, without a newline. Serious ones begin with `warning:` or
   /// `error:`.
   std::function<void(std::string_view)> on_log{};
-  /// Called once if the node cannot go on, with the reason. It is not called when the node is destroyed.
+  /// Called once if the node cannot go on, or has been removed, with the reason. It is not called when the
+  /// node is destroyed.
   std::function<void(std::string_view)> on_stop{};
 };
 
@@ -103,10 +106,21 @@ class node {
   /// The same, with a future that never holds an exception. A callback may wait for it.
   std::future<reply> submit(command cmd);
 
+  /// Removes a member, which may be the leader or this node. That member stops by itself. Does not block.
+  ///
+  /// The outcome is `ok` once the quorum no longer needs the member. It is `no_effect` if there is no such
+  /// member, if it is the last, or if the leader could not reach a majority of the remaining voters. After
+  /// `unknown`, leave the member running until it stops by itself.
+  std::future<reply> remove_member(std::string_view name);
+  /// Makes every member hash its state machine at the same index of the log. Does not block. It finds a state
+  /// machine that is not deterministic. Each member executes no command while it hashes, and the result waits
+  /// for up to `timeout` for those that have not answered.
+  std::future<state_comparison> compare_states();
+
   /// Blocks until the node's phase is `ready`, and returns true. Returns false after the timeout, or as soon
   /// as the node has stopped; `status` then says why. Requests need not wait for this.
   bool wait_until_ready(std::chrono::milliseconds timeout = std::chrono::seconds(30)) const;
-  /// Returns the phase, the leader and any problem. Does not block.
+  /// Returns the phase, the leader, the members and any problem. Does not block.
   node_status status() const;
 
   /// Returns a function that submits like `submit`, and that may outlive the node. It then refuses all
@@ -117,5 +131,14 @@ class node {
   class process;
   std::shared_ptr<process> process_;
 };
+
+/// Reads the state out of a stopped node's directory, without changing it, for when a majority is lost.
+///
+/// It loads the snapshot and executes the whole log. The result can therefore include writes that were never
+/// acknowledged. It lacks acknowledged ones that this node had not got.
+/// @throws std::runtime_error if the directory is in use, damaged, or not that of this application, and
+///   whatever the state machine throws
+loaded_state load_directory(const std::filesystem::path& data, std::string_view application,
+                            const state_machine_factory& make_state);
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 #include "actors/node/options_check.hpp"
 
+#include "actors/state/node_members.hpp"
 #include "protocol/quote.hpp"
 
 #include <fmt/format.h>
@@ -11,8 +12,6 @@
 namespace troupe::actors {
 
 namespace {
-
-constexpr std::size_t max_members = 21;
 
 void expect(bool condition, std::string_view option, std::string_view problem) {
   if (!condition)
@@ -44,8 +43,9 @@ node_identity check_identity(const node_options& options) {
   check_name("name", options.name);
   expect(options.initial_cluster.contains(options.name), "initial_cluster",
          fmt::format("does not list this node, {}", options.name));
-  expect(options.initial_cluster.size() <= max_members, "initial_cluster", "lists more than 21 members");
-  node_identity identity{options.application, options.name, {}};
+  expect(options.initial_cluster.size() <= node_members::max_members, "initial_cluster",
+         "lists more than 21 members");
+  node_identity identity{options.application, options.name, {}, !options.peer_certs.empty()};
   for (const auto& [name, text] : options.initial_cluster) {
     check_name("initial_cluster", name);
     const auto address = parse_address("initial_cluster", text);
@@ -53,9 +53,9 @@ node_identity check_identity(const node_options& options) {
            fmt::format("no node can connect to {}; a wildcard belongs in the option listen", text));
     expect(is_loopback_host(address.host) || !options.peer_certs.empty(), "peer_certs",
            fmt::format("is required, because {} is not on loopback", text));
-    expect(std::ranges::count(identity.members, to_string(address), &cluster::listed_member::address) == 0,
+    expect(std::ranges::count(identity.listed, to_string(address), &endpoint::address) == 0,
            "initial_cluster", fmt::format("lists {} twice", text));
-    identity.members.push_back({name, to_string(address)});
+    identity.listed.push_back({name, to_string(address)});
   }
   return identity;
 }
@@ -89,18 +89,15 @@ asio::ssl::context load_certificates(const node_options& options) {
   return tls;
 }
 
-std::string choose_trace_path(const node_options& options, replica_id id) {
-  const char* const prefix = std::getenv("TROUPE_TRACE");
-  if (!options.trace.empty() || !prefix || *prefix == '\0')
-    return options.trace.string();
-  return fmt::format("{}.{}", prefix, to_string(id));
-}
-
 } // namespace
 
 checked_options check_options(const node_options& options) {
-  checked_options checked{check_identity(options), choose_listen_address(options), std::nullopt, {}};
-  checked.trace_path = choose_trace_path(options, checked.identity.id());
+  checked_options checked{check_identity(options), choose_listen_address(options), std::nullopt,
+                          options.trace.string()};
+  if (const char* const prefix = std::getenv("TROUPE_TRACE"); prefix && options.trace.empty()) {
+    checked.trace_path = prefix;
+    checked.is_trace_prefix = true;
+  }
   expect(options.make_state != nullptr, "make_state", "the function is empty");
   expect(!options.data.empty(), "data", "a node needs a directory");
   check_duration("timeout", options.timeout);

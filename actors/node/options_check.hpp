@@ -12,7 +12,8 @@ struct checked_options {
   node_identity identity; ///< with canonical addresses
   host_port listen_at;
   std::optional<asio::ssl::context> tls;
-  std::string trace_path; ///< empty for none
+  std::string trace_path;       ///< empty for none
+  bool is_trace_prefix = false; ///< the id of the node must be appended
 };
 
 /// @throws std::invalid_argument for an invalid option, net::tls_error for an unusable certificate

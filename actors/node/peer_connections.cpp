@@ -1,5 +1,6 @@
 #include "actors/node/peer_connections.hpp"
 
+#include "protocol/cluster/host_port.hpp"
 #include "protocol/quote.hpp"
 
 #include <fmt/format.h>
@@ -14,7 +15,9 @@ namespace {
 constexpr duration min_redial_delay = std::chrono::milliseconds(50);
 constexpr duration max_redial_delay = std::chrono::seconds(1);
 /// At this limit, the oldest is closed, so that idle connections cannot lock out the peers.
-constexpr std::size_t max_strangers = 32;
+constexpr std::size_t max_pending_handshakes = 32;
+/// The limit on the peers that this node knows only because they have connected.
+constexpr std::ptrdiff_t max_unknown_peers = 64;
 
 /// A node may send requests, and open sessions, only in its own name.
 bool is_from(replica_id sender, const node_message& message) {
@@ -24,17 +27,36 @@ bool is_from(replica_id sender, const node_message& message) {
   return !opening || opening->node == sender;
 }
 
-} // namespace
-
-peer_connections::peer_connections(const node_identity& identity, connection_host& host, callbacks handlers)
-    : identity_(identity), host_(host), callbacks_(std::move(handlers)) {
-  for (const auto id : identity.ids())
-    peers_.push_back({id});
-  peers_.at(identity.id().value).failure.clear();
+/// Sends against the flow of an inbound connection, whose other end may never read.
+void send_back(connection& link, const frames::frame& message) {
+  if (link.queued_bytes() < frames::max_handshake_bytes)
+    link.send(message);
 }
 
-void peer_connections::connect(std::string cluster_name) {
+} // namespace
+
+peer_connections::peer_connections(const node_identity& identity, cluster::directory_id directory,
+                                   const node_members& members, connection_host& host,
+                                   connection_listener& listener)
+    : identity_(identity), members_(members), host_(host), listener_(listener), own_{directory} {}
+
+void peer_connections::set_peers(const std::vector<endpoint>& wanted) {
+  for (auto& other : peers_) {
+    other.is_wanted = std::ranges::count(wanted, other.endpoint) > 0;
+    if (other.inbound && is_in_cluster(other) && members_.has_left(other.sender.id))
+      close_inbound(other); // its next `hello` is refused
+  }
+  for (const auto& other : wanted)
+    if (other != identity_.self() && !find(other)) {
+      auto& added = find_or_add(other);
+      added.is_wanted = true;
+      dial(added);
+    }
+}
+
+void peer_connections::announce(std::string cluster_name, replica_id id) {
   cluster_ = std::move(cluster_name);
+  own_.id = id;
   for (auto& to : peers_) {
     if (const auto previous = std::exchange(to.outbound, nullptr)) {
       previous->close();
@@ -42,8 +64,9 @@ void peer_connections::connect(std::string cluster_name) {
     }
     if (to.inbound && !to.inbound_cluster.empty() && !is_in_cluster(to))
       close_inbound(to); // its next `hello` is refused
-    if (to.id != identity_.id())
-      dial(to);
+    else if (to.inbound)
+      to.inbound->send(frames::welcome{own_});
+    dial(to);
   }
 }
 
@@ -55,32 +78,85 @@ void peer_connections::close() {
       if (*end)
         std::exchange(*end, nullptr)->close();
   }
-  for (const auto& other : std::exchange(strangers_, {}))
+  for (const auto& other : std::exchange(handshakes_, {}))
     other.link->close();
 }
 
+void peer_connections::send(peer& to, const frames::frame& message) {
+  if (to.state != outbound_state::open || to.outbound->queued_bytes() > max_queued_bytes)
+    return;
+  if (const auto* const raft = std::get_if<frames::for_raft>(&message))
+    to.monitor.on_raft_message(raft->message);
+  to.monitor.on_queued(to.outbound->send(message));
+}
+
 void peer_connections::send(replica_id to, const frames::frame& message) {
-  for (auto& receiver : peers_) {
-    if ((to != receiver.id && to != no_replica) || receiver.state != outbound_state::open ||
-        receiver.outbound->queued_bytes() > max_queued_bytes)
-      continue;
-    if (const auto* const raft = std::get_if<frames::for_raft>(&message))
-      receiver.monitor.on_raft_message(raft->message);
-    receiver.monitor.on_queued(receiver.outbound->send(message));
-  }
+  for (auto& other : peers_)
+    if (other.receiver.id != no_replica && (to == other.receiver.id || to == no_replica))
+      send(other, message);
+}
+
+void peer_connections::ask(const endpoint& to, const cluster::bootstrap_request& request) {
+  if (auto* const other = find(to))
+    send(*other, frames::for_founding{request});
+}
+
+void peer_connections::answer(const endpoint& to, const frames::bootstrap_answer& answer) {
+  if (const auto* const other = find(to); other && other->inbound)
+    send_back(*other->inbound, answer);
 }
 
 void peer_connections::check() {
   const auto now = host_.now();
-  for (auto& to : peers_)
-    if (to.state == outbound_state::greeting && now >= to.greeted_at + peer_timeout)
+  for (auto& to : peers_) {
+    if (std::chrono::seconds(++to.idle_checks) > 2 * peer_timeout && to.inbound && !to.is_wanted)
+      close_inbound(to);
+    if (to.state == outbound_state::handshaking && now >= to.hello_sent_at + peer_timeout)
       fail(to, "it accepts the connection, but does not answer");
     else if (to.state == outbound_state::open && to.monitor.check_silence(now, peer_timeout))
       fail(to, "the connection is open, but nothing comes back");
     else
-      send(to.id, frames::echo{});
-  for (; !strangers_.empty() && now >= strangers_.front().accepted_at + peer_timeout; strangers_.pop_front())
-    strangers_.front().link->close();
+      send(to, frames::echo{});
+  }
+  std::erase_if(peers_, [](const peer& other) {
+    const bool is_obsolete = !other.is_wanted && !other.inbound && other.state != outbound_state::dialing;
+    if (is_obsolete && other.outbound)
+      other.outbound->close();
+    return is_obsolete;
+  });
+  for (; !handshakes_.empty() && now >= handshakes_.front().accepted_at + peer_timeout;
+       handshakes_.pop_front())
+    handshakes_.front().link->close();
+}
+
+// ---- what is known about a peer
+
+std::string peer_connections::failure(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found ? found->failure : other == identity_.self() ? "" : peer{}.failure;
+}
+
+bool peer_connections::is_in_other_cluster(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->is_in_other_cluster;
+}
+
+const frames::credentials* peer_connections::reached_at(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->state == outbound_state::open ? &found->receiver : nullptr;
+}
+
+/// A peer sends an echo every second.
+const frames::credentials* peer_connections::heard_from(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->inbound && std::chrono::seconds(found->idle_checks) < peer_timeout ? &found->sender
+                                                                                            : nullptr;
+}
+
+const endpoint* peer_connections::endpoint_of(replica_id id) const {
+  const auto found = std::ranges::find_if(
+      peers_, [&](const peer& other) { return is_in_cluster(other) && other.sender.id == id; });
+  return found == peers_.end() ? nullptr : &found->endpoint;
 }
 
 // ---- the connections on which this node sends
@@ -89,56 +165,77 @@ void peer_connections::dial(peer& to) {
   if (is_closed_ || to.state != outbound_state::idle)
     return;
   to.state = outbound_state::dialing;
-  host_.dial(to.id);
+  host_.dial(to.endpoint);
 }
 
-void peer_connections::on_dialed(replica_id peer_id, connection_ptr established) {
+void peer_connections::on_dialed(const endpoint& other, connection_ptr established) {
   if (is_closed_)
     return established->close();
-  auto& to = peers_.at(peer_id.value);
-  to.state = outbound_state::greeting;
-  to.greeted_at = host_.now();
+  auto& to = find_or_add(other);
+  to.state = outbound_state::handshaking;
+  to.hello_sent_at = host_.now();
   to.outbound = std::move(established);
   to.outbound->send(frames::hello{.application = identity_.application,
                                   .cluster = cluster_,
-                                  .sender = identity_.members.at(identity_.id().value),
-                                  .receiver = identity_.members.at(peer_id.value).name});
+                                  .sender = identity_.self(),
+                                  .receiver = other.name,
+                                  .credentials = {own_}});
 }
 
-void peer_connections::on_dial_failed(replica_id peer_id, std::string reason) {
-  if (!is_closed_)
-    fail(peers_.at(peer_id.value), std::move(reason));
+void peer_connections::on_dial_failed(const endpoint& other, std::string reason) {
+  if (is_closed_)
+    return;
+  fail(find_or_add(other), std::move(reason));
 }
 
 void peer_connections::fail(peer& to, std::string reason) {
   if (const auto broken = std::exchange(to.outbound, nullptr))
     broken->close();
   to.state = outbound_state::idle;
-  host_.schedule(to.backoff, [this, &to] { dial(to); });
+  host_.schedule(to.backoff, [this, other = to.endpoint] {
+    if (auto* const remaining = find(other))
+      dial(*remaining);
+  });
   to.backoff = std::clamp(2 * to.backoff, min_redial_delay, max_redial_delay);
   if (std::exchange(to.failure, std::move(reason)) != to.failure)
-    callbacks_.on_change(to.id);
+    listener_.on_peer_changed(to.endpoint);
 }
 
-void peer_connections::on_outbound_frame(peer& to, const frames::frame& received) {
+void peer_connections::on_outbound_frame(peer& to, frames::frame received) {
   const bool is_open = to.state == outbound_state::open;
   if (const auto* const receipt = std::get_if<cluster::receipt>(&received); receipt && is_open) {
     if (to.monitor.on_receipt(*receipt, host_.now()))
-      report(raft::link_progress{to.id, raft::progress_kind::reported});
+      report(to.receiver.id, raft::link_progress{to.receiver.id, raft::progress_kind::reported});
   } else if (std::holds_alternative<frames::echo>(received) && is_open) {
     to.monitor.on_echo();
     to.backoff = {};
-  } else if (std::holds_alternative<frames::welcome>(received) && !is_open) {
-    to.state = outbound_state::open;
-    to.failure.clear();
-    to.monitor.on_connected();
-    report(peer_connected{to.id});
-    callbacks_.on_change(to.id);
-  } else if (const auto* const refused = std::get_if<frames::refusal>(&received)) {
-    fail(to, "it refuses this node: " + printable(refused->reason, frames::max_handshake_bytes));
+  } else if (auto* const answer = std::get_if<frames::bootstrap_answer>(&received); answer && is_open) {
+    listener_.on_bootstrap_answer(to.endpoint, std::move(*answer));
+  } else if (const auto* const welcome = std::get_if<frames::welcome>(&received)) {
+    on_welcome(to, *welcome);
+  } else if (const auto* const refusal = std::get_if<frames::refusal>(&received)) {
+    on_refusal(to, *refusal);
   } else {
     fail(to, "it has sent an unexpected message");
   }
+}
+
+void peer_connections::on_welcome(peer& to, const frames::welcome& welcome) {
+  if (std::exchange(to.state, outbound_state::open) != outbound_state::open)
+    to.monitor.on_connected();
+  to.outbound->max_frame_bytes = frames::max_answer_bytes;
+  to.receiver = welcome.receiver;
+  to.failure.clear();
+  to.is_in_other_cluster = false;
+  report(to.receiver.id, peer_connected{to.receiver.id});
+  listener_.on_peer_changed(to.endpoint);
+}
+
+void peer_connections::on_refusal(peer& to, const frames::refusal& refusal) {
+  to.is_in_other_cluster = refusal.is_other_cluster.value;
+  if (refusal.has_left.value && to.is_wanted && !cluster_.empty())
+    listener_.on_removed();
+  fail(to, "it refuses this node: " + printable(refusal.reason, frames::max_handshake_bytes));
 }
 
 // ---- the connections on which this node receives
@@ -146,97 +243,123 @@ void peer_connections::on_outbound_frame(peer& to, const frames::frame& received
 void peer_connections::on_accepted(connection_ptr accepted) {
   if (is_closed_)
     return accepted->close();
-  if (strangers_.size() == max_strangers) {
-    strangers_.front().link->close();
-    strangers_.pop_front();
+  if (handshakes_.size() == max_pending_handshakes) {
+    handshakes_.front().link->close();
+    handshakes_.pop_front();
   }
-  strangers_.push_back({std::move(accepted), host_.now()});
+  handshakes_.push_back({std::move(accepted), host_.now()});
 }
 
-/// Returns why the sender is not welcome, in words that make sense at both ends; empty if it is welcome.
-std::string peer_connections::objection_to(const frames::hello& greeting, const connection& source) const {
+/// Returns why the sender is refused, in words that make sense at both ends; empty if it is not.
+std::string peer_connections::check_hello(const frames::hello& hello, const connection& source) const {
   const auto& own_name = identity_.name;
-  const auto name = printable(greeting.sender.name);
-  const auto id = identity_.id_of(greeting.sender.name);
-  if (greeting.version != frames::protocol_version)
-    return fmt::format("{} speaks version {} of the protocol, and {} version {}", name, greeting.version,
+  const auto name = printable(hello.sender.name);
+  if (hello.version != frames::protocol_version)
+    return fmt::format("{} speaks version {} of the protocol, and {} version {}", name, hello.version,
                        own_name, frames::protocol_version);
-  if (const auto certified = source.certificate_name(); certified && *certified != greeting.sender.name)
+  if (const auto certified = source.certificate_name(); certified && *certified != hello.sender.name)
     return fmt::format("{} has a certificate that was issued to {}", name, printable(*certified));
-  if (greeting.application != identity_.application)
-    return fmt::format("{} runs the application {}, and {} runs {}", name, printable(greeting.application),
+  if (hello.application != identity_.application)
+    return fmt::format("{} runs the application {}, and {} runs {}", name, printable(hello.application),
                        own_name, identity_.application);
-  if (greeting.receiver != own_name)
-    return fmt::format("{} has dialed {}, but has reached {}", name, printable(greeting.receiver), own_name);
-  if (!greeting.cluster.empty() && !cluster_.empty() && greeting.cluster != cluster_)
-    return fmt::format("{} belongs to the cluster {}, and {} to {}", name, printable(greeting.cluster),
-                       own_name, cluster_);
-  if (id == no_replica || id == identity_.id() || identity_.members[id.value] != greeting.sender)
-    return fmt::format("the initial_cluster of {} does not list {} at {}", own_name, name,
-                       printable(greeting.sender.address));
-  if (const auto& namesake = peers_[id.value];
-      greeting.cluster.empty() && namesake.inbound && is_in_cluster(namesake))
-    return fmt::format("{} has an empty directory, but a member of that name is connected to {}", name,
-                       own_name);
+  if (hello.receiver != own_name)
+    return fmt::format("{} has dialed {}, but has reached {}", name, printable(hello.receiver), own_name);
+  if (hello.sender == identity_.self())
+    return fmt::format("two nodes are {} at {}", name, hello.sender.address);
+  if (!identity_.uses_tls && !is_loopback_host(host_part(hello.sender.address)))
+    return fmt::format("{} is not on loopback, and {} has no peer_certs", name, own_name);
+  if (!find(hello.sender) && std::ranges::count(peers_, false, &peer::is_wanted) >= max_unknown_peers)
+    return fmt::format("too many nodes that {} does not know are connected to it", own_name);
   return {};
 }
 
-void peer_connections::on_hello(std::list<stranger>::iterator source, const frames::frame& received) {
+std::optional<frames::refusal> peer_connections::check_membership(const frames::hello& hello) const {
+  const auto& name = hello.sender.name;
+  const auto id = hello.credentials.value.id;
+  if (hello.cluster.empty()) {
+    if (const auto* const namesake = find(hello.sender);
+        namesake && namesake->inbound && is_in_cluster(*namesake))
+      return {
+          {fmt::format("{} has an empty directory, but a member of that name and address is connected to {}",
+                       name, identity_.name)}};
+    return std::nullopt;
+  }
+  if (cluster_.empty())
+    return std::nullopt;
+  if (hello.cluster != cluster_)
+    return {{.reason = fmt::format("{} belongs to the cluster {}, and {} to {}", name,
+                                   printable(hello.cluster), identity_.name, cluster_),
+             .is_other_cluster = {true}}};
+  if (members_.has_left(id))
+    return {{.reason = fmt::format("{} has been removed or replaced", name), .has_left = {true}}};
+  if (const auto* const owner = members_.find_any(id);
+      id == no_replica || id == own_.id || (owner && owner->endpoint() != hello.sender))
+    return {{fmt::format("{} at {} claims the id {}, which is not its own", name, hello.sender.address,
+                         to_string(id))}};
+  return std::nullopt;
+}
+
+void peer_connections::on_hello(handshake_list::iterator source, const frames::frame& received) {
   const auto link = source->link;
-  const auto* const greeting = std::get_if<frames::hello>(&received);
-  if (!greeting || source->is_refused)
-    return on_closed(*link, "it does not begin with a greeting");
-  if (auto objection = objection_to(*greeting, *link); !objection.empty()) {
+  const auto* const hello = std::get_if<frames::hello>(&received);
+  if (!hello || source->is_refused)
+    return on_closed(*link, "it does not begin with a handshake");
+  auto reason = check_hello(*hello, *link);
+  if (const auto refusal = reason.empty() ? check_membership(*hello) : frames::refusal{std::move(reason)}) {
     source->is_refused = true;
-    callbacks_.on_intruder(fmt::format("refused a connection from {}: {}", link->remote_host(), objection));
-    link->send(frames::refusal{std::move(objection)});
+    listener_.on_rejected(
+        fmt::format("refused a connection from {}: {}", link->remote_host(), refusal->reason));
+    link->send(*refusal);
     return;
   }
-  strangers_.erase(source);
-  auto& from = peers_[identity_.id_of(greeting->sender.name).value];
+  handshakes_.erase(source);
+  auto& from = find_or_add(hello->sender);
   if (const auto previous = std::exchange(from.inbound, link))
     previous->close(); // any frames that are left on it are stale
-  from.inbound_cluster = greeting->cluster;
+  from.sender = hello->credentials.value;
+  from.inbound_cluster = hello->cluster;
+  from.idle_checks = 0;
   from.monitor.on_accepted();
   link->max_frame_bytes = frames::max_bytes;
-  link->send(frames::welcome{});
-  report(peer_connected{from.id});
+  link->send(frames::welcome{own_});
+  report(from.sender.id, peer_connected{from.sender.id});
   dial(from); // a peer that has restarted need not wait for the backoff
+  if (cluster_.empty() && !hello->cluster.empty())
+    listener_.on_member_seen(from.endpoint);
 }
 
 void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> received, std::size_t bytes,
                                        std::size_t partial_bytes) {
   const auto link = from.inbound;
-  const bool is_member = is_in_cluster(from);
+  const auto id = from.sender.id;
+  from.idle_checks = 0;
   peer_events events;
-  from_node messages{from.id, {}};
-  std::vector<frames::frame> for_founding;
+  from_node messages{id, {}};
+  std::optional<cluster::bootstrap_request> last_request;
   bool is_valid = true;
   for (auto next = received.begin(); next != received.end() && is_valid; ++next) {
     if (auto* const raft = std::get_if<frames::for_raft>(&*next))
-      events.list.emplace_back(raft::received{from.id, std::move(raft->message)});
-    else if (auto* const node = std::get_if<frames::for_node>(&*next);
-             node && is_from(from.id, node->message))
+      events.list.emplace_back(raft::received{id, std::move(raft->message)});
+    else if (auto* const node = std::get_if<frames::for_node>(&*next); node && is_from(id, node->message))
       messages.messages.push_back(std::move(node->message));
-    else if (std::holds_alternative<frames::for_founding>(*next) ||
-             std::holds_alternative<cluster::bootstrap_response>(*next))
-      for_founding.push_back(std::move(*next));
-    else if (!std::holds_alternative<frames::echo>(*next))
+    else if (auto* const asked = std::get_if<frames::for_founding>(&*next))
+      last_request = std::move(asked->request);
+    else if (std::holds_alternative<frames::echo>(*next))
+      send_back(*link, *next);
+    else
       is_valid = false;
-    else if (link->queued_bytes() < frames::max_handshake_bytes) // the peer may never read
-      link->send(*next);
   }
   const auto [receipt, is_progress] = from.monitor.on_read(bytes, partial_bytes, host_.now());
-  if (receipt && link->queued_bytes() < frames::max_handshake_bytes)
-    link->send(*receipt);
+  if (receipt)
+    send_back(*link, *receipt);
   if (is_progress)
-    events.list.emplace_back(raft::link_progress{from.id, raft::progress_kind::arriving});
-  if (is_member && !events.list.empty())
-    callbacks_.on_events(std::move(events));
-  if (is_member && !messages.messages.empty())
-    callbacks_.on_messages(std::move(messages));
-  for (auto& message : for_founding)
-    callbacks_.on_founding(from.id, std::move(message));
+    events.list.emplace_back(raft::link_progress{id, raft::progress_kind::arriving});
+  if (is_in_cluster(from) && !events.list.empty())
+    listener_.on_events(std::move(events));
+  if (is_in_cluster(from) && !messages.messages.empty())
+    listener_.on_messages(std::move(messages));
+  if (last_request)
+    listener_.on_bootstrap_request(from.endpoint, *last_request);
   if (!is_valid)
     on_closed(*link, "it has sent an unexpected message");
 }
@@ -244,7 +367,7 @@ void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> re
 void peer_connections::close_inbound(peer& from) {
   std::exchange(from.inbound, nullptr)->close();
   if (is_in_cluster(from))
-    report(raft::connection_closed{from.id});
+    report(from.sender.id, raft::connection_closed{from.sender.id});
 }
 
 // ---- both kinds
@@ -253,10 +376,10 @@ void peer_connections::on_read(connection& source, std::vector<frames::frame> re
                                std::size_t partial_bytes) {
   if (auto* const from = find(&peer::inbound, source))
     return on_inbound_read(*from, std::move(received), bytes, partial_bytes);
-  for (const auto& message : received)
+  for (auto& message : received)
     if (auto* const to = find(&peer::outbound, source))
-      on_outbound_frame(*to, message);
-    else if (const auto found = find_stranger(source); found != strangers_.end())
+      on_outbound_frame(*to, std::move(message));
+    else if (const auto found = find_handshake(source); found != handshakes_.end())
       on_hello(found, message);
 }
 
@@ -270,23 +393,34 @@ void peer_connections::on_closed(connection& source, const std::string& violatio
     return fail(*to, violation.empty() ? usual : violation);
   }
   auto* const from = find(&peer::inbound, source);
-  const auto found = find_stranger(source);
-  if (!violation.empty() && (from || found != strangers_.end()))
-    callbacks_.on_intruder(fmt::format("closed a connection from {}: {}", source.remote_host(), violation));
+  const auto found = find_handshake(source);
+  if (!violation.empty() && (from || found != handshakes_.end()))
+    listener_.on_rejected(fmt::format("closed a connection from {}: {}", source.remote_host(), violation));
   if (from) {
     close_inbound(*from);
-  } else if (found != strangers_.end()) {
+  } else if (found != handshakes_.end()) {
     source.close();
-    strangers_.erase(found);
+    handshakes_.erase(found);
   }
 }
 
-void peer_connections::report(peer_events::event event) const {
-  if (cluster_.empty())
+/// Only members hear of events, and only about each other.
+void peer_connections::report(replica_id about, peer_events::event event) const {
+  if (cluster_.empty() || about == no_replica)
     return;
   peer_events events;
   events.list.push_back(std::move(event));
-  callbacks_.on_events(std::move(events));
+  listener_.on_events(std::move(events));
+}
+
+peer_connections::peer& peer_connections::find_or_add(const endpoint& other) {
+  auto* const found = find(other);
+  return found ? *found : peers_.emplace_back(peer{other});
+}
+
+const peer_connections::peer* peer_connections::find(const endpoint& other) const {
+  const auto found = std::ranges::find(peers_, other, &peer::endpoint);
+  return found == peers_.end() ? nullptr : &*found;
 }
 
 peer_connections::peer* peer_connections::find(connection_ptr peer::*end, const connection& source) {
@@ -295,8 +429,9 @@ peer_connections::peer* peer_connections::find(connection_ptr peer::*end, const 
   return found == peers_.end() ? nullptr : &*found;
 }
 
-std::list<peer_connections::stranger>::iterator peer_connections::find_stranger(const connection& source) {
-  return std::ranges::find_if(strangers_, [&](const stranger& other) { return other.link.get() == &source; });
+peer_connections::handshake_list::iterator peer_connections::find_handshake(const connection& source) {
+  return std::ranges::find_if(handshakes_,
+                              [&](const pending_handshake& other) { return other.link.get() == &source; });
 }
 
 } // namespace troupe::actors

@@ -2,6 +2,10 @@
 // A node's connections to its peers: the handshake, reconnecting, and replacing a connection that has gone
 // silent. It has no socket. actors/node/tcp_connector.hpp provides real connections, and the testkit
 // simulated ones.
+//
+// A peer is a name at an address. Each end of a connection announces its id, so a message for one directory
+// never reaches its successor. A node dials back whoever connects, and so can answer a leader that is not yet
+// among the members that it knows.
 
 #include "actors/node/founding.hpp"
 #include "actors/node/frames.hpp"
@@ -28,7 +32,7 @@ class connection {
   /// The common name in the other end's certificate; nullopt without TLS.
   virtual std::optional<std::string> certificate_name() const = 0;
 
-  /// A larger frame is an error. It rises once the other end is known to be a member.
+  /// A larger frame is an error. It rises after the handshake.
   std::size_t max_frame_bytes = frames::max_handshake_bytes;
 };
 using connection_ptr = std::shared_ptr<connection>;
@@ -42,7 +46,27 @@ class connection_host {
   /// Calls `action` later on the node's thread, unless the node has been destroyed.
   virtual void schedule(duration delay, std::function<void()> action) = 0;
   /// Starts to connect. Later, the host must call `on_dialed` or `on_dial_failed`.
-  virtual void dial(replica_id peer) = 0;
+  virtual void dial(const endpoint& peer) = 0;
+};
+
+/// What `peer_connections` reports. The functions may call it.
+class connection_listener {
+ public:
+  virtual ~connection_listener() = default;
+  /// These two are called only for members of this node's cluster, once it has one.
+  virtual void on_events(peer_events events) = 0;
+  virtual void on_messages(from_node messages) = 0;
+  /// Pass the answer to `peer_connections::answer`.
+  virtual void on_bootstrap_request(const endpoint& from, const cluster::bootstrap_request& request) = 0;
+  virtual void on_bootstrap_answer(const endpoint& from, frames::bootstrap_answer answer) = 0;
+  /// A member of some cluster has connected to this node, which has none.
+  virtual void on_member_seen(const endpoint& member) = 0;
+  /// The connection to the peer has been established, or its `failure` has a new reason.
+  virtual void on_peer_changed(const endpoint& peer) = 0;
+  /// A member has refused this node, because it has left the cluster.
+  virtual void on_removed() = 0;
+  /// Receives why a connection from another host was refused or closed.
+  virtual void on_rejected(const std::string& line) = 0;
 };
 
 class peer_connections {
@@ -52,38 +76,40 @@ class peer_connections {
   /// A connection on which nothing comes back for this long is replaced.
   static constexpr std::chrono::seconds peer_timeout{4};
 
-  struct callbacks {
-    /// These two are called only for members of this node's cluster, once it has one.
-    std::function<void(peer_events)> on_events;
-    std::function<void(from_node)> on_messages;
-    /// Receives a `for_founding` or a `bootstrap_response`.
-    std::function<void(replica_id, frames::frame)> on_founding;
-    /// The connection to the peer has been established, or `failure` has a new reason.
-    std::function<void(replica_id)> on_change;
-    /// Receives why a connection from another host was refused or closed.
-    std::function<void(const std::string&)> on_intruder;
-  };
+  /// The references must outlive this object.
+  /// @param members  empty until this node has an id. Call `set_peers` after each change
+  peer_connections(const node_identity& identity, cluster::directory_id directory,
+                   const node_members& members, connection_host& host, connection_listener& listener);
 
-  /// @param identity  must outlive this object, as must `host`
-  peer_connections(const node_identity& identity, connection_host& host, callbacks handlers);
-
-  /// Dials all peers. A second call replaces the connections to them, to announce the cluster.
-  /// @param cluster_name  empty while the node is founding
-  void connect(std::string cluster_name);
+  /// Dials these, and forgets the others unless they are connected. Turns away those that have left.
+  void set_peers(const std::vector<endpoint>& wanted);
+  /// Tells all peers that this node has become a member.
+  void announce(std::string cluster_name, replica_id id);
   /// Closes all connections for good.
   void close();
 
-  /// Drops the frame unless the connection is open and has room.
+  // These drop the frame unless the connection is open and has room.
+  /// @param to  `no_replica` for all members
   void send(replica_id to, const frames::frame& message);
+  void ask(const endpoint& to, const cluster::bootstrap_request& request);
+  void answer(const endpoint& to, const frames::bootstrap_answer& answer);
+
   /// Why the peer cannot be reached; empty if it can.
-  const std::string& failure(replica_id peer) const { return peers_.at(peer.value).failure; }
+  std::string failure(const endpoint& other) const;
+  bool is_in_other_cluster(const endpoint& other) const;
+  /// The directory that this node reaches there; null if it reaches none.
+  const frames::credentials* reached_at(const endpoint& other) const;
+  /// The directory that has recently sent from there; null if none has.
+  const frames::credentials* heard_from(const endpoint& other) const;
+  /// Returns the peer that has announced this id, or null.
+  const endpoint* endpoint_of(replica_id id) const;
   /// Call once per second.
   void check();
 
   // ---- from the host
 
-  void on_dialed(replica_id peer, connection_ptr established);
-  void on_dial_failed(replica_id peer, std::string reason);
+  void on_dialed(const endpoint& other, connection_ptr established);
+  void on_dial_failed(const endpoint& other, std::string reason);
   void on_accepted(connection_ptr accepted);
   /// @param bytes  how many have arrived, including those of an incomplete frame
   /// @param partial_bytes  how much has arrived of that frame in all
@@ -93,44 +119,63 @@ class peer_connections {
   void on_closed(connection& source, const std::string& violation);
 
  private:
-  enum class outbound_state { idle, dialing, greeting, open };
+  enum class outbound_state { idle, dialing, handshaking, open };
   struct peer {
-    replica_id id;
+    actors::endpoint endpoint;
+    bool is_wanted = false; ///< otherwise it is dialed only while it has an inbound connection
+
     outbound_state state = outbound_state::idle;
     connection_ptr outbound{};
-    connection_ptr inbound{};
-    std::string inbound_cluster{}; ///< from its `hello`
-    instant greeted_at{};
+    frames::credentials receiver{}; ///< from its `welcome`
+    instant hello_sent_at{};
     duration backoff{0};
     std::string failure = "not connected yet";
+    bool is_in_other_cluster = false; ///< according to its last refusal
+
+    connection_ptr inbound{};
+    frames::credentials sender{}; ///< these two are from its `hello`
+    std::string inbound_cluster{};
+    unsigned idle_checks = 0; ///< since the last read
     cluster::connection_monitor monitor{};
   };
   /// An inbound connection that has not been welcomed.
-  struct stranger {
+  struct pending_handshake {
     connection_ptr link;
     instant accepted_at;
     bool is_refused = false;
   };
+  using handshake_list = std::list<pending_handshake>;
 
   void dial(peer& to);
   void fail(peer& to, std::string reason);
-  void on_outbound_frame(peer& to, const frames::frame& received);
-  void on_hello(std::list<stranger>::iterator source, const frames::frame& received);
-  std::string objection_to(const frames::hello& greeting, const connection& source) const;
+  static void send(peer& to, const frames::frame& message);
+  void on_outbound_frame(peer& to, frames::frame received);
+  void on_welcome(peer& to, const frames::welcome& welcome);
+  void on_refusal(peer& to, const frames::refusal& refusal);
+
+  void on_hello(handshake_list::iterator source, const frames::frame& received);
+  std::string check_hello(const frames::hello& hello, const connection& source) const;
+  std::optional<frames::refusal> check_membership(const frames::hello& hello) const;
   void on_inbound_read(peer& from, std::vector<frames::frame> received, std::size_t bytes,
                        std::size_t partial_bytes);
   void close_inbound(peer& from);
+
   bool is_in_cluster(const peer& from) const { return !cluster_.empty() && from.inbound_cluster == cluster_; }
-  void report(peer_events::event event) const;
+  void report(replica_id about, peer_events::event event) const;
+  peer& find_or_add(const endpoint& other);
+  const peer* find(const endpoint& other) const;
+  peer* find(const endpoint& other) { return const_cast<peer*>(std::as_const(*this).find(other)); }
   peer* find(connection_ptr peer::*end, const connection& source);
-  std::list<stranger>::iterator find_stranger(const connection& source);
+  handshake_list::iterator find_handshake(const connection& source);
 
   const node_identity& identity_;
+  const node_members& members_;
   connection_host& host_;
-  callbacks callbacks_;
+  connection_listener& listener_;
   std::string cluster_;
-  std::vector<peer> peers_;       ///< by id. This node's own element is unused
-  std::list<stranger> strangers_; ///< oldest first
+  frames::credentials own_;
+  std::list<peer> peers_;     ///< only `check` erases any
+  handshake_list handshakes_; ///< oldest first
   bool is_closed_ = false;
 };
 

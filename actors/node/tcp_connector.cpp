@@ -77,22 +77,25 @@ void tcp_connector::close() {
   peers_ = nullptr;
   listener_.reset();
   unflushed_.clear();
-  for (const auto& [peer, attempt] : std::exchange(dialers_, {}))
+  for (const auto& attempt : std::exchange(dialers_, {}))
     attempt->cancel();
   while (handshakes_.size() > 0)
     handshakes_.evict_oldest();
 }
 
-void tcp_connector::dial(replica_id peer, const cluster::listed_member& member) {
+void tcp_connector::dial(const endpoint& peer) {
   const auto attempt = std::make_shared<net::dialer>(
-      io_, tls_, net::dialer::target{parse_host_port(member.address).value(), tls_ ? member.name : ""});
-  dialers_[peer] = attempt;
-  attempt->start(resolver_, [this, peer](std::unique_ptr<net::stream> established, const std::string& error) {
-    if (established)
-      peers_->on_dialed(peer, start_connection(std::move(established)));
-    else
-      peers_->on_dial_failed(peer, error);
-  });
+      io_, tls_, net::dialer::target{parse_host_port(peer.address).value(), tls_ ? peer.name : ""});
+  const auto position = dialers_.insert(dialers_.end(), attempt);
+  attempt->start(resolver_,
+                 [this, peer, position](std::unique_ptr<net::stream> established, const std::string& error) {
+                   const auto finished = *position; // it is still running
+                   dialers_.erase(position);
+                   if (established)
+                     peers_->on_dialed(peer, start_connection(std::move(established)));
+                   else
+                     peers_->on_dial_failed(peer, error);
+                 });
 }
 
 void tcp_connector::flush() {

@@ -25,7 +25,7 @@ class tcp_connector {
   /// @param peers  receives all events; must be valid until `close`
   void serve(peer_connections& peers) { peers_ = &peers; }
   /// See `connection_host::dial`.
-  void dial(replica_id peer, const cluster::listed_member& member);
+  void dial(const endpoint& peer);
   /// Writes what the connections have queued. Call whenever the actors are idle, so that frames share a
   /// write.
   void flush();
@@ -43,7 +43,7 @@ class tcp_connector {
   peer_connections* peers_ = nullptr; ///< null after `close`
   net::resolver resolver_;
   net::pending_handshakes handshakes_;
-  std::map<replica_id, std::shared_ptr<net::dialer>> dialers_;
+  std::list<std::shared_ptr<net::dialer>> dialers_; ///< those in progress
   std::vector<std::shared_ptr<tcp_connection>> unflushed_;
   std::optional<net::listener> listener_;
 };

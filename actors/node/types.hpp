@@ -1,9 +1,14 @@
 #pragma once
 // What a `troupe::node` tells its caller.
 
+#include "protocol/state_machine.hpp"
+
+#include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace troupe {
 
@@ -26,24 +31,65 @@ struct reply {
 
 enum class node_phase {
   founding, ///< its directory is empty, and it waits for all other members
-  waiting,  ///< it knows no leader, or has just started. Requests wait until their timeout
+  joining,  ///< its directory is empty, and it has found a cluster, which has not admitted it yet
+  waiting,  ///< it knows no leader, or has not caught up since its start. Requests wait for a leader
   ready,    ///< it knows the leader, and passes requests on to it
-  stopped   ///< it has failed, and refuses all requests. It holds its directory until it is destroyed
+  stopped   ///< it has failed or was removed, and refuses all requests. It still holds its directory
 };
 
 /// Returns the enumerator's name.
 constexpr std::string_view to_string(node_phase phase) {
-  constexpr std::string_view names[] = {"founding", "waiting", "ready", "stopped"};
+  constexpr std::string_view names[] = {"founding", "joining", "waiting", "ready", "stopped"};
   return names[static_cast<std::size_t>(phase)];
 }
 
+enum class node_role {
+  voter,   ///< it counts towards the quorum
+  learner, ///< it gets the log and serves requests, but does not vote
+  leaving  ///< it has been removed, and votes until the quorum no longer needs it
+};
+
+/// Returns the enumerator's name.
+constexpr std::string_view to_string(node_role role) {
+  return role == node_role::voter ? "voter" : role == node_role::learner ? "learner" : "leaving";
+}
+
+struct member_status {
+  std::string address;
+  node_role role = node_role::voter;
+  bool operator==(const member_status&) const = default;
+};
+
 struct node_status {
   node_phase phase = node_phase::founding;
-  std::string leader;                         ///< its name; empty if this node knows none
-  std::map<std::string, std::string> members; ///< the address of each name
+  std::string leader; ///< its name; empty if this node knows none
+  /// By name, as of the last entry that this node has applied. Empty until it belongs to a cluster.
+  std::map<std::string, member_status> members;
   /// Why the node is not ready. A node that is ready can have a problem too, such as a full disk.
   std::string problem;
   bool operator==(const node_status&) const = default;
+};
+
+/// The result of `node::compare_states`. The lists of names are sorted.
+struct state_comparison {
+  std::uint64_t index = 0; ///< of the log, at which the members have hashed their states
+  std::map<std::string, std::uint64_t> hashes{}; ///< by name, of the members that have answered
+  /// The members whose hash is not that of most. If no hash has a majority of the answers, these are all.
+  std::vector<std::string> differing{};
+  std::vector<std::string> unanswered{};
+  std::string problem{}; ///< why nothing was compared, as when there is no quorum
+
+  /// Whether all members have answered, with the same hash.
+  bool all_agree() const { return problem.empty() && differing.empty() && unanswered.empty(); }
+};
+
+/// The result of `load_directory`.
+struct loaded_state {
+  std::unique_ptr<state_machine> state; ///< from `make_state`
+  /// The position of the last entry. Of several directories, the one with the highest term is the most
+  /// complete, and among those the one with the highest index.
+  std::uint64_t term = 0;
+  std::uint64_t index = 0;
 };
 
 } // namespace troupe

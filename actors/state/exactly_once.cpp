@@ -6,11 +6,13 @@
 //   MID, 1, reply  or  MID, 0   per request, oldest first; 0 if the reply was too large to cache
 //   overflow label, count       unless the overflow is empty, as in the course replica; then its requests
 //   nodes label, bytes          only in a node: the result of `node_sessions::save`, as one string
+//   members label, bytes        only in a node: likewise `node_members::save`
 //   time label, log time        unless the time is 0, as it always is in the course replica
 //   footer
 
 #include "actors/state/exactly_once.hpp"
 
+#include "protocol/request_entry.hpp"
 #include "protocol/snapshot_format.hpp"
 #include "protocol/stable_hasher.hpp"
 
@@ -26,6 +28,7 @@ namespace {
 constexpr std::string_view header = "troupe-requests 2\nclients ";
 constexpr std::string_view overflow_label = "overflow ";
 constexpr std::string_view nodes_label = "nodes ";
+constexpr std::string_view members_label = "members ";
 constexpr std::string_view time_label = "time ";
 constexpr std::string_view footer = "state\n";
 
@@ -46,7 +49,7 @@ class exactly_once::writer final : public snapshot_writer {
  public:
   explicit writer(exactly_once& owner)
       : owner_(owner), inner_(owner.inner_->take_snapshot()), nodes_(owner.nodes_.save()),
-        time_(owner.time_) {
+        members_(owner.members_.save()), time_(owner.time_) {
     sessions_.reserve(owner.sessions_.size());
     for (const auto& client_session : owner.sessions_)
       sessions_.push_back(&client_session);
@@ -100,6 +103,10 @@ class exactly_once::writer final : public snapshot_writer {
       out += nodes_label;
       write_text(out, std::exchange(nodes_, {}));
     }
+    if (!members_.empty()) {
+      out += members_label;
+      write_text(out, members_);
+    }
     if (time_ != wall_time{}) {
       out += time_label;
       write_number(out, static_cast<std::uint64_t>(time_.ms));
@@ -140,6 +147,7 @@ class exactly_once::writer final : public snapshot_writer {
   exactly_once& owner_;
   std::unique_ptr<snapshot_writer> inner_;
   std::string nodes_;
+  std::string members_;
   wall_time time_;
   bool header_written_ = false;
   bool sessions_written_ = false;
@@ -170,6 +178,7 @@ class exactly_once::reader : public raft::snapshot_reader {
   session_index index;
   session_list overflow{1};
   node_sessions nodes;
+  node_members members;
 
  private:
   enum class part { head, clients, replies, state };
@@ -211,11 +220,22 @@ class exactly_once::reader : public raft::snapshot_reader {
       return parser_.fail("invalid sessions of nodes");
     nodes = std::move(*loaded);
   }
+  void read_members() {
+    const auto bytes = parser_.text();
+    if (parser_.stopped())
+      return;
+    auto loaded = node_members::load(bytes);
+    if (!loaded)
+      return parser_.fail("invalid members");
+    members = std::move(*loaded);
+  }
   void read_footer() {
     if (overflow.front().replies.size() == 0 && parser_.accept(overflow_label))
       return read_overflow();
     if (nodes.empty() && parser_.accept(nodes_label))
       return read_nodes();
+    if (members.empty() && parser_.accept(members_label))
+      return read_members();
     if (parser_.accept(time_label))
       time_ = {static_cast<std::int64_t>(parser_.number(max_wall_time.ms))};
     parser_.expect(footer);
@@ -288,12 +308,38 @@ node_sessions::verdict exactly_once::apply_in_order(const node_request& write, c
   const auto verdict = nodes_.admit(*write.sequence);
   if (verdict != node_sessions::verdict::execute)
     return verdict;
+  if (write.is_admin()) {
+    nodes_.record(*write.sequence, apply_admin(write.command, ctx.index));
+    return verdict;
+  }
   time_ = ctx.time;
   const running_command running(write.command);
   auto reply = inner_->apply(write.command, ctx);
   nodes_.record(*write.sequence,
                 reply.size() <= max_node_payload_bytes ? std::optional(std::move(reply)) : std::nullopt);
   return verdict;
+}
+
+std::string exactly_once::apply_admin(const command& cmd, log_index index) {
+  if (cmd[0] == remove_member_command)
+    return members_.on_removal(cmd);
+  return cmd[0] == compare_states_command ? std::string(admin_success) + std::to_string(index.value)
+                                          : "the leader does not know this command";
+}
+
+/// A removed node keeps its session for as long as it has to vote.
+void exactly_once::apply_bookkeeping(const raft::entry& entry) {
+  if (const auto* const configuration = std::get_if<raft::configuration>(&entry.payload)) {
+    members_.on_configuration(*configuration);
+    nodes_.close_if([this](replica_id node) { return members_.has_left(node); });
+  }
+  const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
+  if (const auto join = data ? decode_admit_member(*data) : std::nullopt)
+    members_.on_join(*join);
+  if (const auto opening = decode_open_session(entry); opening && !members_.has_left(opening->node)) {
+    nodes_.open(*opening);
+    members_.on_session(opening->node, nodes_.current(opening->node));
+  }
 }
 
 void exactly_once::push_reply(session& to, reply_cache::entry added) {
@@ -361,6 +407,8 @@ void exactly_once::load_snapshot(raft::snapshot_reader& source) {
   retired_.splice(retired_.end(), overflow_);
   overflow_ = std::move(parsed.overflow);
   nodes_ = std::move(parsed.nodes);
+  if (!parsed.members.empty()) // otherwise they are still the founders
+    members_ = std::move(parsed.members);
   time_ = parsed.time();
   inner_->load_snapshot(*parsed.inner);
 }
@@ -380,7 +428,7 @@ std::uint64_t exactly_once::checksum() const {
   }
   add_replies(overflow());
   if (!nodes_.empty())
-    hasher.add(nodes_.save());
+    hasher.add(nodes_.save() + members_.save());
   return hasher.value();
 }
 

@@ -2,6 +2,7 @@
 // Request deduplication with client sessions (Raft thesis 6.3). A retried request can enter the log twice,
 // and a new leader must give the same reply as its predecessor, so replies are part of the replicated state.
 
+#include "actors/state/node_members.hpp"
 #include "actors/state/node_sessions.hpp"
 #include "actors/state/options.hpp"
 #include "actors/state/reply_cache.hpp"
@@ -41,6 +42,7 @@ class exactly_once : public snapshottable {
   bool may_have_evicted(const request_id& id) const;
   std::size_t session_count() const { return sessions_.size(); }
   state_machine& inner() const { return *inner_; }
+  std::unique_ptr<state_machine> take_inner() && { return std::move(inner_); }
 
   bool is_read(const command& cmd) const {
     const running_command running(cmd);
@@ -51,7 +53,14 @@ class exactly_once : public snapshottable {
   std::optional<std::string> apply(const command& cmd, const apply_context& ctx);
   /// Executes a node's write if it is its turn. `nodes` then has its reply. Precondition: it has a sequence.
   node_sessions::verdict apply_in_order(const node_request& write, const apply_context& ctx);
+  /// Applies an entry of a node's log that is not a request: a session, a join or a configuration.
+  void apply_bookkeeping(const raft::entry& entry);
   node_sessions& nodes() { return nodes_; }
+  const node_members& members() const { return members_; }
+  /// Call before the first entry of a node's log.
+  void set_founders(const std::vector<cluster::initial_member>& founders) {
+    members_ = node_members(founders);
+  }
   /// Executes a read. The state machine sees at least the log time of the last request that it has applied.
   std::string read(const command& cmd, wall_time now) {
     const running_command running(cmd);
@@ -79,6 +88,7 @@ class exactly_once : public snapshottable {
   class writer;
   class reader;
 
+  std::string apply_admin(const command& cmd, log_index index);
   session_list::iterator make_session(std::string_view client);
   void push_reply(session& to, reply_cache::entry added);
   reply_cache::entry pop_reply(session& from);
@@ -93,6 +103,7 @@ class exactly_once : public snapshottable {
   session_list sessions_; ///< least recently used first
   session_index index_;
   node_sessions nodes_;
+  node_members members_;
   /// One session, whose MIDs include the client. It is in a list so that it can be retired like the others.
   session_list overflow_{1};
   std::vector<writer*> writers_; ///< those that have not serialized all sessions yet

@@ -29,6 +29,10 @@ class node_sessions {
   session_id current(replica_id node) const;
   /// Applies a committed entry.
   void open(const open_session& request);
+  /// Ends the sessions of the nodes that `has_left` accepts.
+  void close_if(const auto& has_left) {
+    std::erase_if(sessions_, [&](const auto& own) { return has_left(own.first); });
+  }
   /// Decides what a committed write does, and frees the replies that it acknowledges.
   verdict admit(const write_sequence& write);
   /// Precondition: `admit` has just returned `execute` for this write.

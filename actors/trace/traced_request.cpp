@@ -14,6 +14,10 @@ member_printer pack_request(packer& out, const raft::entry_data& data) {
     encoding::serializer<open_session>::write(out, *opening);
     return printer<open_session>::print_members;
   }
+  if (const auto join = decode_admit_member(data)) {
+    encoding::serializer<admit_member>::write(out, *join);
+    return printer<admit_member>::print_members;
+  }
   return nullptr;
 }
 

@@ -24,6 +24,9 @@ std::string describe(const trace::trace_record& record);
 /// Truncates UTF-8 text to `max_bytes` and appends an ellipsis if it was longer.
 std::string ellipsize(std::string text, std::size_t max_bytes);
 
+/// Prints which id belongs to which member, if the trace has names.
+void print_member_names(const trace::timeline& timeline);
+
 /// Each function registers a subcommand, which stores its exit status in `status` when it runs.
 void add_show(CLI::App& app, exit_status& status);
 void add_explain(CLI::App& app, exit_status& status);

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fmt/format.h>
+#include <map>
 
 namespace troupe::trace_app {
 
@@ -77,6 +78,18 @@ std::string ellipsize(std::string text, std::size_t max_bytes) {
   while ((static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U)
     --at;
   return text.substr(0, at) + "...";
+}
+
+void print_member_names(const trace::timeline& timeline) {
+  std::map<std::string_view, std::string_view> names;
+  for (const auto& record : timeline.records())
+    if (record.event == "name")
+      names[record.replica] = record.text;
+  std::string line;
+  for (const auto& [id, name] : names)
+    line += fmt::format("{}{} is {}", line.empty() ? "members: " : ", ", printable(id), printable(name));
+  if (!line.empty())
+    fmt::print("{}\n", line);
 }
 
 } // namespace troupe::trace_app

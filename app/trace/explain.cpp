@@ -278,6 +278,7 @@ bool explain_request(const trace::timeline& timeline, const request_id& request)
   const auto related = related_records(timeline, mids, request.client);
   if (related.empty())
     return false;
+  print_member_names(timeline);
   if (mids.size() > 1)
     fmt::print("the client sent it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
   fmt::print("related events:\n");

@@ -202,7 +202,10 @@ void add_stats(CLI::App& app, exit_status& status) {
   options->input.add_options(*command);
   command->add_flag("--json", options->json, "Print JSON");
   command->callback([options, &status] {
-    auto stats = compute_stats(options->input.read());
+    const auto timeline = options->input.read();
+    auto stats = compute_stats(timeline);
+    if (!options->json)
+      print_member_names(timeline);
     options->json ? print_json(stats) : print_text(stats);
     status = success;
   });

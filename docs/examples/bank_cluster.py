@@ -4,15 +4,20 @@
   NAME TRANSFER FROM TO AMOUNT
   NAME BALANCE ACCOUNT
   any COMMAND...                   the same at one that runs
+  NAME members                     the members with their roles
+  NAME compare                     whether their states agree
+  NAME remove NAME                 removes a member
   status                           what each node says about itself
   kill NAME, kill leader, kill all ends processes with SIGKILL
   start NAME, start all            starts them again on their directories
+  wipe NAME                        kills one, and deletes its directory
   quit
 """
 
 import contextlib
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -45,8 +50,9 @@ class Cluster:
         """Waits up to ten seconds until the running nodes agree on a running leader. Returns None otherwise."""
         deadline = time.monotonic() + 10
         while 2 * len(self.running()) > len(ADDRESSES) and time.monotonic() < deadline:
-            for name in self.running():
-                if all(self.ask(other, "status") == READY + name for other in self.running()):
+            members = [name for name in self.running() if "has been removed" not in self.ask(name, "status")]
+            for name in members:
+                if all(self.ask(other, "status") == READY + name for other in members):
                     return name
             time.sleep(0.02)
         return None
@@ -79,6 +85,9 @@ class Cluster:
             self.kill([leader]) if leader else self.print_leader()
         elif verb in ("kill", "start") and len(words) == 1 and words[0] in names:
             (self.kill if verb == "kill" else self.start)(names[words[0]])
+        elif verb == "wipe" and len(words) == 1 and words[0] in ADDRESSES:
+            self.kill(words)
+            shutil.rmtree(self.directory / words[0], ignore_errors=True)
         elif verb == "status":
             for name in ADDRESSES:
                 print(f"{name}: {self.ask(name, 'status')}")

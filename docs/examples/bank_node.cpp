@@ -19,7 +19,30 @@ std::map<std::string, std::string> parse_members(const std::string& list) {
   return members;
 }
 
+std::string list_members(const troupe::node& node) {
+  std::string text;
+  for (const auto& [name, member] : node.status().members)
+    text += (text.empty() ? "" : ", ") + name + " (" + std::string(to_string(member.role)) + ")";
+  return text;
+}
+
+std::string compare_states(troupe::node& node) {
+  const auto result = node.compare_states().get();
+  std::string text = result.all_agree() ? "all members agree" : result.problem;
+  for (const auto& name : result.differing)
+    text += (text.empty() ? "" : ", ") + name + " differs";
+  for (const auto& name : result.unanswered)
+    text += (text.empty() ? "" : ", ") + name + " has not answered";
+  return text;
+}
+
 std::string execute(troupe::node& node, const std::string& line) {
+  if (line == "members")
+    return list_members(node);
+  if (line == "compare")
+    return compare_states(node);
+  if (line.starts_with("remove "))
+    return node.remove_member(line.substr(line.find(' ') + 1)).get().value;
   if (line == "status") {
     const auto status = node.status();
     return status.problem.empty() ? "ready, and the leader is " + status.leader : status.problem;

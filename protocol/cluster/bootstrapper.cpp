@@ -30,6 +30,11 @@ bool is_valid_member_name(std::string_view name) {
          std::ranges::all_of(name, [](char letter) { return letter > ' ' && letter <= '~'; });
 }
 
+bool is_join_due(const bootstrap_request& request, const cluster_exists& answer) {
+  return request.join_cluster == answer.cluster && answer.last_id != no_replica &&
+         request.last_id == answer.last_id;
+}
+
 std::string cluster_name_of(const founder_set& founders) {
   stable_hasher hash;
   for (const auto& [member, directory] : founders) {

@@ -99,6 +99,10 @@ class bootstrapper {
   std::vector<contact> contacts_;
 };
 
+/// Whether the member that gives this answer should propose the join. The requester repeats `last_id`, so a
+/// delayed request from a lost directory cannot replace its successor.
+bool is_join_due(const bootstrap_request& request, const cluster_exists& answer);
+
 /// Node names have 1 to 255 printable ASCII characters, without spaces.
 bool is_valid_member_name(std::string_view name);
 

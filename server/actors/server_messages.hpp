@@ -14,7 +14,7 @@
 //   peer network     router           cluster::from_peer, cluster::notice_received, cluster::peer_disconnected,
 //                                     cluster::rejoin_requested, cluster::bootstrap_requested, peer_stats,
 //                                     cluster::from_shard, cluster::shard_unreachable, raft::link_progress
-//   router           peer network     to_peers, members_changed, send_notice, broadcast_status, rejoin_result,
+//   router           peer network     to_peers, contacts_changed, send_notice, broadcast_status, rejoin_result,
 //                                     cluster::bootstrap_response, cluster::to_shard
 //
 // clang-format on
@@ -61,9 +61,9 @@ struct password_changed {
 // ---- to the peer network
 
 /// The member list has changed.
-struct members_changed {
+struct contacts_changed {
   std::vector<cluster::peer_info> members; ///< sorted by id
-  TROUPE_FIELDS("members_changed", members);
+  TROUPE_FIELDS("contacts_changed", members);
 };
 
 /// The frames of one read from a peer's connection, or a change in that connection's state.

@@ -54,9 +54,7 @@ admission answer_bootstrap(const bootstrap_requested& requested, const cluster_s
   else if (answer.refusal = join_refusal(requested, cluster, context); answer.refusal.empty())
     answer.last_id = cluster.last_id();
   admission result{{request.directory, request.epoch, answer}};
-  // The requester repeats `last_id`, so a delayed request from a lost directory cannot replace its successor.
-  if (request.join_cluster == context.cluster_name && answer.last_id != no_replica &&
-      request.last_id == answer.last_id) {
+  if (is_join_due(request, answer)) {
     auto& proposal = result.proposal.emplace();
     proposal.name = sender.name;
     proposal.address = sender.address;

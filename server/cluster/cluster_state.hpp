@@ -1,6 +1,7 @@
 #pragma once
 // Replicated cluster metadata: the members and their write sessions (thesis 6.3).
 
+#include "protocol/cluster/member_list.hpp"
 #include "protocol/snapshot_format.hpp"
 #include "server/cluster/log_payload.hpp"
 #include "server/cluster/outcome.hpp"
@@ -37,18 +38,13 @@ struct admin_result {
 /// The error for data of a version that `is_outdated`, with the way out.
 std::string outdated_data_error(std::uint32_t version);
 
-class cluster_state {
+class cluster_state : public member_list<member> {
  public:
   class parser;
 
   /// @param initial_members  sorted and not empty
   explicit cluster_state(const std::vector<replica_id>& initial_members);
 
-  /// Sorted by id.
-  const std::vector<member>& members() const { return members_; }
-  /// Returns null if the node has not joined yet or was removed.
-  const member* find(replica_id id) const;
-  const member* find(std::string_view name) const;
   /// Returns the member whose current session this is, or null.
   const member* find_by_session(std::string_view session) const;
   /// The member that `replace_member` created for `old_id`, until it opens its first session; otherwise null.
@@ -56,11 +52,6 @@ class cluster_state {
   /// The member that `add_member` created for this directory, until it opens its first session; otherwise
   /// null.
   const member* find_joiner(std::uint64_t directory) const;
-  /// Whether the id belongs to a former member. It may remain a Raft voter until the configuration catches
-  /// up.
-  bool was_removed(replica_id id) const { return id <= last_id_ && find(id) == nullptr; }
-  /// The highest id assigned so far.
-  replica_id last_id() const { return last_id_; }
   /// Incremented on each change to the members, except for their sessions.
   std::uint64_t membership_revision() const { return membership_revision_; }
 
@@ -76,8 +67,6 @@ class cluster_state {
   bool can_replay(const log_payload& write) const {
     return cluster::can_replay(version_) || !touches_data(write.operation);
   }
-  /// Sorted.
-  std::vector<replica_id> member_ids() const;
 
   /// Whether the write has its session's next sequence number, and so would be applied.
   bool is_next_in_session(const write_id& id) const;
@@ -107,11 +96,8 @@ class cluster_state {
   admin_result execute(const request_transfer& op) const;
   admin_result execute(const set_clock_offset& op);
   admin_result execute(const request_checksum& op) const;
-  member* find_mutable(replica_id id);
   void raise_version();
 
-  std::vector<member> members_;
-  replica_id last_id_;
   wall_time time_; ///< of the last entry
   std::chrono::milliseconds unix_offset_{0};
   std::uint32_t version_ = initial_cluster_version;

@@ -1,8 +1,9 @@
-"""Injects faults into three real nodes, each with a network namespace, a small volume and a certificate.
+"""Injects faults into three to five real nodes, each with a network namespace, a small volume and a certificate.
 
 Every node writes and reads all the time. At the end, each write must have counted at most once, and exactly once if it
 was acknowledged, in the order of its node. The replies must be those of one counter, in an order that respects real
-time. After each fault, every node must acknowledge a write again. scripts/node-faults starts this in namespaces of its own.
+time. After each fault, every node must acknowledge a write again. Some faults change the members, while a node
+is killed. scripts/node-faults starts this in namespaces of its own.
 """
 
 import argparse
@@ -19,7 +20,8 @@ import time
 
 from cluster import Failure, await_leader, make_nodes, wait_for
 
-HOSTS = {"a": "10.77.0.1", "b": "10.77.0.2", "c": "10.77.0.3"}
+HOSTS = {name: f"10.77.0.{number}" for number, name in enumerate("abcde", 1)}
+FOUNDERS = "abc"
 
 
 def shell(command, directory=None):
@@ -41,8 +43,9 @@ def build_machines(work):
 class Faults:
     """Each public method is one kind of fault. It returns once it has ended the fault."""
 
-    def __init__(self, nodes, work, rng):
-        self._nodes, self._work, self._rng = nodes, work, rng
+    def __init__(self, nodes, spares, work, rng):
+        """It moves nodes between the two lists."""
+        self._nodes, self._spares, self._work, self._rng = nodes, spares, work, rng
 
     def _start(self, nodes):
         for node in nodes:
@@ -56,6 +59,64 @@ class Faults:
 
     def _others(self, victim):
         return [node for node in self._nodes if node is not victim]
+
+    def _interrupt(self, seconds):
+        """Kills a node within that time, mostly early, and starts it again."""
+        time.sleep(seconds * self._rng.random() ** 2)
+        node = self._rng.choice(self._nodes)
+        node.kill()
+        self._start([node])
+
+    def _await_members(self):
+        """All must be voters, except that a learner waits rather than make their number even."""
+        def are_final(node):
+            roles = dict(item.split("=") for item in node.ask("members").split())
+            voters = list(roles.values()).count("voter")
+            return (set(roles) == {member.name for member in self._nodes} and "leaving" not in roles.values()
+                    and len(roles) - voters <= voters % 2 and node.ask("status").startswith("ready"))
+        wait_for(lambda: all(map(are_final, self._nodes)), "the change of the members")
+
+    def _join(self, node):
+        shutil.rmtree(self._work / node.name / "data", ignore_errors=True)
+        self._start([node])
+        self._interrupt(0.3)
+        self._await_members()
+
+    def _found(self):
+        self._start(self._nodes)
+        time.sleep(1.95)  # empty nodes wait for two seconds before they begin
+        self._interrupt(0.3)
+        self._await_members()
+
+    def replace_disk(self, victim):
+        victim.kill()
+        self._join(victim)
+
+    def add(self, victim):
+        if not self._spares:
+            self.remove(victim)
+        self._nodes.append(self._spares.pop(self._rng.randrange(len(self._spares))))
+        self._join(self._nodes[-1])
+
+    def remove(self, victim):
+        """The victim is also started once more, on its old directory."""
+        if len(self._nodes) == 3:
+            self.add(victim)
+        caller = self._rng.choice(self._nodes)
+        caller.send(f"remove {victim.name}")
+        process = caller.process
+        self._interrupt(0.01)
+        if caller.process is process:
+            caller.receive()
+        self._nodes.remove(victim)
+        wait_for(lambda: self._nodes[0].ask(f"remove {victim.name}").startswith(("ok", "no_effect no member")), "the removal")
+        self._await_members()
+        for _ in range(2):
+            wait_for(lambda: "has been removed from" in victim.ask("status"), f"{victim.name} to stop")
+            victim.stop()
+            victim.start()
+        victim.kill()
+        self._spares.append(victim)
 
     def kill(self, victim):
         victim.kill()
@@ -109,8 +170,8 @@ Call = collections.namedtuple("Call", "writer number is_read began outcome ended
 def read_history(work):
     """Returns all calls. One whose process was killed first has the outcome `unknown`."""
     calls = {}
-    for name in HOSTS:
-        for line in (work / f"{name}.history").read_text().splitlines():
+    for history in work.glob("*.history"):
+        for line in history.read_text().splitlines():
             kind, writer, number, word, at, *value = line.split()
             if kind == "call":
                 calls[writer, number] = Call(writer, int(number), word == "TOTAL", int(at), "unknown", None, None)
@@ -156,12 +217,21 @@ def await_writes(nodes, number):
         wait_for(lambda: node.ask(f"ADD probe-{node.name} {next(attempts)}").startswith("ok"), f"a write at {node.name}")
 
 
-def run(options, work, nodes):
+def check_states(nodes):
+    if (verdict := nodes[0].ask("compare")) != "agree":
+        raise Failure(f"the states do not agree: {verdict}")
+    nodes[0].ask("STAMP")
+    if (verdict := nodes[0].ask("compare")) != f"differing={','.join(sorted(node.name for node in nodes))} unanswered=":
+        raise Failure(f"a command that reads the clock was not noticed: {verdict}")
+
+
+def run(options, work, machines):
+    nodes = machines[:len(FOUNDERS)]
     rng = random.Random(options.seed)
-    faults = Faults(nodes, work, rng)
+    faults = Faults(nodes, machines[len(FOUNDERS):], work, rng)
     kinds = [name for name in vars(Faults) if not name.startswith("_")]
     plan = [kind for _ in range(0, options.faults, len(kinds)) for kind in rng.sample(kinds, len(kinds))][:options.faults]
-    faults._start(nodes)
+    faults._found()
     for number, kind in enumerate(plan, 1):
         leader = await_leader(nodes)
         victim = leader if rng.random() < 0.6 else rng.choice(nodes)
@@ -172,6 +242,7 @@ def run(options, work, nodes):
         node.ask("rest")
     await_writes(nodes, len(plan) + 1)  # each node has now executed all its earlier writes
     lines = nodes[0].ask("REPORT").removeprefix("ok ").split(";")
+    check_states(nodes)
     for node in nodes:
         node.stop()
     calls = read_history(work)
@@ -190,7 +261,9 @@ def main():
     options = parser.parse_args()
     print(f"seed {options.seed}")
     work = pathlib.Path(tempfile.mkdtemp(prefix="troupe-node-faults-"))
-    nodes = make_nodes(options.program, {name: f"{host}:7101" for name, host in HOSTS.items()}, work, work, 100_000, str(work))
+    # The founders do not list the later nodes, and those do not list each other.
+    nodes = [next(node for node in make_nodes(options.program, {listed: f"{HOSTS[listed]}:7101" for listed in FOUNDERS + name}, work, work, 100_000, str(work))
+                  if node.name == name) for name in HOSTS]
     for node in nodes:
         node.prefix = ["ip", "netns", "exec", node.name]
     try:

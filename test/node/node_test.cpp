@@ -85,7 +85,7 @@ TEST_CASE_FIXTURE(node_fixture, "node: one node alone is a cluster, and keeps it
     CHECK(alone.submit({"APPEND", "k", "x"}).get().outcome == outcome::ok);
     CHECK(alone.submit({"GET", "k"}).get().value == expected);
     CHECK(alone.wait_until_ready());
-    CHECK(alone.status() == node_status{node_phase::ready, "a", {{"a", address_of(0)}}, ""});
+    CHECK(alone.status() == node_status{node_phase::ready, "a", {{"a", {address_of(0)}}}, ""});
   }
 }
 

@@ -111,8 +111,10 @@ TEST_CASE_FIXTURE(node_fixture, "node: a directory is refused by another applica
   CHECK_REFUSED(options, "belongs to the application test, not other");
   options = options_of(0);
   options.initial_cluster["a"] = address_of(5);
-  CHECK_REFUSED(options, "belongs to a cluster whose initial_cluster is a=" + address_of(0));
-  CHECK_REFUSED(options_of(0, 1), "Neither the members nor their addresses can change");
+  CHECK_REFUSED(options, "belongs to a at " + address_of(0));
+  nodes[0].emplace(options_of(0, 1));
+  await_problem(0, "initial_cluster lists only this node");
+  nodes[0].reset();
   nodes[1].reset();
   options = options_of(1);
   options.data = directory / "a";
@@ -149,10 +151,11 @@ TEST_CASE_FIXTURE(node_fixture, "node: the loss or the damage of any file is ref
   files::remove_all(directory / "a");
   files::create_directory(directory / "a");
   files::copy_file(directory / "intact/node", directory / "a/node");
-  CHECK_REFUSED(options_of(0), "this node has had a log. Leave this node stopped");
+  CHECK_REFUSED(options_of(0), "this node has had a log. Move the directory away");
 }
 
-TEST_CASE_FIXTURE(node_fixture, "node: a wiped node stays out, so an acknowledged write survives") {
+TEST_CASE_FIXTURE(node_fixture,
+                  "node: a wiped node joins only with a majority, so an acknowledged write survives") {
   const auto first = start_all();
   const auto stale = (first + 1) % size, wiped = (first + 2) % size;
   nodes.at(stale).reset();
@@ -162,11 +165,11 @@ TEST_CASE_FIXTURE(node_fixture, "node: a wiped node stays out, so an acknowledge
   files::remove_all(directory / name_of(wiped));
   start(stale);
   start(wiped);
-  await_problem(wiped, "it was founded with another directory of this name");
+  await_problem(wiped, "it has no leader");
   CHECK_FALSE(nodes.at(stale)->wait_until_ready(3s)); // longer than an election takes
   start(first);
   CHECK(execute(stale, {"GET", "k"}) == "acknowledged");
-  CHECK(nodes.at(wiped)->status().phase == node_phase::founding);
+  CHECK(execute(wiped, {"GET", "k"}) == "acknowledged");
 }
 
 TEST_CASE_FIXTURE(node_fixture, "node: both ends say why a peer of another application or list is refused") {

@@ -3,6 +3,7 @@
 
 #include "protocol/small_state_machine.hpp"
 
+#include <chrono>
 #include <map>
 
 namespace troupe::test {
@@ -11,6 +12,7 @@ namespace troupe::test {
 /// TOTAL               reads that total
 /// REPORT              reads a line "writer count disorders" for each writer
 /// GROW bytes          adds ballast to the state
+/// STAMP               stores the time of the local clock, which is a bug
 class tally : public small_state_machine<tally> {
  public:
   bool is_read(const command& cmd) const override { return cmd[0] == "TOTAL" || cmd[0] == "REPORT"; }
@@ -25,6 +27,8 @@ class tally : public small_state_machine<tally> {
   std::string apply(const command& cmd, const apply_context&) override {
     if (cmd[0] == "GROW")
       return grow(std::stoull(std::string(cmd[1])));
+    if (cmd[0] == "STAMP")
+      return ballast_ = std::to_string(std::chrono::steady_clock::now().time_since_epoch().count());
     auto& own = writers_[std::string(cmd[1])];
     const auto number = std::stoull(std::string(cmd[2]));
     own.disorders += number <= own.last ? 1 : 0;

@@ -4,17 +4,27 @@
 //
 // It answers each line of its standard input with one line:
 //
-//   status                 the phase, the leader or "-", and the problem
-//   run COUNT IN_FLIGHT    makes that many writes; the failures, the seconds and the longest wait in seconds
-//   load FILE              starts to write and read for ever, and records each call and each reply in the
-//   file rest                   ends that anything else          submits it as a command; the outcome, and
-//   the reply with ";" for a newline
+//   status
+//       the phase, the leader or "-", and the problem
+//   members
+//       NAME=ROLE for each
+//   remove NAME
+//       the outcome and its text
+//   compare
+//       "agree", or the members that differ, those that have not answered, and the problem
+//   run COUNT IN_FLIGHT
+//       makes that many writes; the failures, the seconds, and the longest wait in seconds
+//   load FILE
+//       starts to write and read until `rest`, and records each call and each reply in the file
+//   anything else
+//       submits it as a command; the outcome, and the reply with ";" for a newline
 
 #include "actors/node/node.hpp"
 #include "test/node/tally.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -42,6 +52,10 @@ class driver {
       return fmt::format("{} {} {}", to_string(status.phase), status.leader.empty() ? "-" : status.leader,
                          status.problem);
     }
+    if (words[0] == "members")
+      return members();
+    if (words[0] == "compare")
+      return compare();
     if (words[0] == "run")
       return run(std::stoull(words.at(1)), std::stoull(words.at(2)));
     if (words[0] == "load" || words[0] == "rest") {
@@ -49,7 +63,10 @@ class driver {
                                  : std::jthread();
       return "ok";
     }
-    auto result = node_.submit(command(std::vector<std::string_view>(words.begin(), words.end()))).get();
+    auto result =
+        words[0] == "remove"
+            ? node_.remove_member(words.at(1)).get()
+            : node_.submit(command(std::vector<std::string_view>(words.begin(), words.end()))).get();
     std::ranges::replace(result.value, '\n', ';');
     return fmt::format("{} {}", to_string(result.outcome), result.value);
   }
@@ -60,6 +77,19 @@ class driver {
     duration longest{0};
     std::promise<void> done{};
   };
+
+  std::string members() const {
+    std::string text;
+    for (const auto& [name, member] : node_.status().members)
+      text += fmt::format("{}={} ", name, to_string(member.role));
+    return text;
+  }
+  std::string compare() {
+    const auto result = node_.compare_states().get();
+    return result.all_agree() ? "agree"
+                              : fmt::format("differing={} unanswered={} {}", fmt::join(result.differing, ","),
+                                            fmt::join(result.unanswered, ","), result.problem);
+  }
 
   /// After the first, all writes are submitted by callbacks, which run one at a time.
   std::string run(std::uint64_t count, std::uint64_t in_flight) {

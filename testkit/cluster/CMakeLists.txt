@@ -5,6 +5,7 @@ add_compile_options($<$<CONFIG:Release>:-O1>)
 troupe_library(troupe_testkit INSTALL PRECOMPILE caf
   SOURCES
     chaos/fault_injector.cpp
+    chaos/member_changes.cpp
     chaos/replica_driver.cpp
     chaos/schedule_text.cpp
     chaos/steady_state_checker.cpp
@@ -15,7 +16,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     machine_chaos.cpp
     network_links.cpp
     networked_cluster.cpp
-    networked_cluster_nodes.cpp
+    networked_cluster_members.cpp networked_cluster_nodes.cpp
     simulated_node.cpp
     test_cluster.cpp
     test_registration.cpp

@@ -94,6 +94,8 @@ class network_links {
   void partition(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside,
                  const char* call);
 
+  void add_replica() { ++replicas_; }
+
   using direction = std::pair<replica_id, replica_id>;
   std::vector<held_message> held_;
   std::function<void()> on_change_; ///< of the cuts or of a quality

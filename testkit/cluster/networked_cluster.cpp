@@ -26,9 +26,9 @@ constexpr std::uint64_t session_rng_stream = 105;
 /// A client's backoff after a `fail` reply.
 constexpr duration fail_backoff = std::chrono::milliseconds(100);
 
-replay::observation observation_of(const tracked_request& tracked, bool is_of_node) {
+replay::observation observation_of(const tracked_request& tracked) {
   replay::observation operation;
-  operation.id = {to_string(is_of_node ? tracked.last_target : tracked.client), tracked.mid};
+  operation.id = {to_string(tracked.client), tracked.mid};
   operation.has_no_effect = tracked.outcome == outcome::no_effect;
   operation.command = tracked.command;
   operation.call_time = tracked.sent_at.since_start.count();
@@ -358,7 +358,7 @@ bool networked_cluster::put(const std::string& key, const std::string& value) {
 }
 
 void networked_cluster::reconfigure(replica_id target, raft::configuration new_members) {
-  require_course_json("the members of a cluster of nodes are fixed");
+  require_course_json("the members of nodes change with add_node, wipe and remove_member");
   replica_cluster::reconfigure(target, std::move(new_members));
 }
 
@@ -425,7 +425,10 @@ std::vector<std::string> networked_cluster::find_violations(request_id& current)
       std::count(log.begin(), log.end(), nullptr) == 0; // else a part is known only as a snapshot
   std::vector<replay::observation> observations;
   for (const auto& tracked : requests_)
-    observations.push_back(observation_of(tracked, runs_nodes_));
+    observations.push_back(observation_of(tracked));
+  for (request_number number = 0; runs_nodes_ && number < requests_.size(); ++number)
+    observations[number].id.client = to_string(
+        submitters_.contains(number) ? submitters_.at(number) : member_of(requests_[number].last_target));
   // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
   if (is_replayable && runs_nodes_)
     if (auto violation = replay::check_machine(observations, log, settings().make_state)) {

@@ -5,6 +5,8 @@
 // Unstable: this header, and those that it includes, may change in any release.
 
 #include "actors/json/simulator_codec.hpp"
+#include "actors/node/founding.hpp"
+#include "actors/state/node_members.hpp"
 #include "testkit/check/history/history.hpp"
 #include "testkit/cluster/replica_cluster.hpp"
 #include "testkit/cluster/virtual_network.hpp"
@@ -60,6 +62,22 @@ class networked_cluster : public replica_cluster {
   /// Whether the state machine takes the command for a read.
   bool is_read(const command& cmd) const;
 
+  /// What has become of an administrative command.
+  struct admin_result {
+    std::optional<troupe::reply> reply{}; ///< empty while it is pending
+    state_comparison comparison{};
+  };
+  /// Like `remove_member`, but does not run the cluster.
+  std::shared_ptr<const admin_result> begin_removal(replica_id at, replica_id member, call_name call = {});
+  /// From its next start, a founder lists only the founders.
+  void list_only_founders(replica_id id) { machines_.at(id.value).lists_only_founders = true; }
+  /// The members according to the committed log.
+  const actors::node_members& committed_members() const;
+  /// Whether the machine has the directory of one of those.
+  bool is_member(replica_id id) const { return committed_members().find(member_of(id)) != nullptr; }
+  /// Whether it has the directory of a former member that the cluster no longer needs.
+  bool has_left(replica_id id) const { return committed_members().has_left(member_of(id)); }
+
   // ---- test_cluster.hpp describes the following
 
   virtual_network& network() { return network_; }
@@ -71,6 +89,11 @@ class networked_cluster : public replica_cluster {
   void wipe(replica_id id) override;
   void reconfigure(replica_id target, raft::configuration new_members);
   node_status status(replica_id id) const;
+  replica_id add_node(replica_id namesake = no_replica);
+  reply remove_member(replica_id at, replica_id member);
+  state_comparison compare_states(replica_id at);
+  loaded_state load_directory(replica_id id);
+  bool has_converged() const;
 
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
                         retry_policy retry = {}, call_name call = "submit");
@@ -102,6 +125,17 @@ class networked_cluster : public replica_cluster {
   simulated_node* node_at(replica_id id) const;
   void prepare_nodes();
   void empty_directory(virtual_node& node);
+  void require_nodes(std::string_view what, call_name call = {}) const;
+  bool on_fatal(virtual_node& node, const std::string& reason) override;
+  bool on_refused_start(virtual_node& node, const std::string& reason) override {
+    return on_fatal(node, reason);
+  }
+  actors::node_identity identity_of(replica_id id) const;
+  std::vector<cluster::initial_member> founders() const;
+  replica_id machine_at(const std::string& address) const;
+  void on_has_id(virtual_node& node, const disk::log_identity& identity);
+  std::shared_ptr<const admin_result> submit_admin(replica_id at, command cmd, call_name call);
+  admin_result await(const std::shared_ptr<const admin_result>& result, call_name call = {});
   void found_cluster();
   replica_id choose_node(replica_id client);
   request_number submit_to_node(command cmd, replica_id client, replica_id to, retry_policy retry,
@@ -133,8 +167,24 @@ class networked_cluster : public replica_cluster {
   replica_id random_replica();
   instant next_timestamp();
 
+  /// What a node's machine has besides a `virtual_node`.
+  struct machine {
+    std::string name;
+    std::string cluster_name{}; ///< of its directory; empty until that has an id
+    std::string stop_reason{};  ///< why its last process has stopped itself
+    bool lists_only_founders = false;
+  };
+
   bool runs_nodes_;
-  duration request_timeout_, max_call_time_; ///< of nodes
+  std::vector<machine> machines_;
+  duration founding_delay_{0};
+  /// The directory that has got each id of a cluster: the machine, and the number of its disk.
+  std::map<std::pair<std::string, replica_id>, std::pair<replica_id, std::uint64_t>> id_owners_;
+  /// Has applied the committed entries before `next_member_entry_`, without the application's state machine.
+  mutable std::optional<actors::exactly_once> member_replay_;
+  mutable std::size_t next_member_entry_ = 0;
+  std::map<request_number, replica_id> submitters_; ///< of the completed requests: their nodes' ids in Raft
+  duration request_timeout_, max_call_time_;        ///< of nodes
   random_source rng_, session_rng_;
   raft::options raft_options_;
   bool checks_datagrams_;

@@ -91,11 +91,18 @@ void networked_cluster::require_course_json(std::string_view what, call_name cal
   require_course(runs_nodes(), what, call);
 }
 
+void networked_cluster::require_nodes(std::string_view what, call_name call) const {
+  if (!runs_nodes())
+    throw_usage_error(
+        call, fmt::format("only nodes have {}, but the option wire is wire_format::course_json", what));
+}
+
 // ---- processes
 
 std::unique_ptr<node_process> networked_cluster::make_process(virtual_node& node) {
   if (!runs_nodes())
     return replica_cluster::make_process(node);
+  machines_[node.id.value].stop_reason.clear();
   return std::make_unique<simulated_node>(*this, node);
 }
 
@@ -109,33 +116,36 @@ void networked_cluster::prepare_nodes() {
       [this](replica_id from, replica_id to, std::string_view type, std::size_t bytes,
              std::string_view status, instant arrival) {
         if (recorder() && !type.empty())
-          recorder()->record_event({to_string(from), to_string(to), status, type, "", bytes, "", arrival},
+          recorder()->record_event({traced_name(from), traced_name(to), status, type, "", bytes, "", arrival},
                                    now());
       }});
-  for (const auto id : ids())
+  for (const auto id : ids()) {
+    machines_.push_back({to_string(id)});
     empty_directory(find(id));
+  }
 }
 
-/// A node creates its log itself, and keeps its id: the members are fixed.
+/// A node gets its id, and creates its log, by itself.
 void networked_cluster::empty_directory(virtual_node& node) {
   change_member(node, no_replica);
   create_disk(node);
-  node.member = node.id;
+  machines_[node.id.value].cluster_name.clear();
 }
 
 void networked_cluster::wipe(replica_id id) {
   if (!runs_nodes())
     return replica_cluster::wipe(id);
   auto& node = stopped_node(id);
-  trace_note("fault", to_string(id) + ": its disk is wiped");
+  trace_note("fault", traced_name(id) + ": its disk is wiped");
   empty_directory(node);
 }
 
-/// It takes no time, because the links have no delay yet.
+/// It takes no time, because the links have no delay yet, and the nodes need not wait for unlisted members.
 void networked_cluster::found_cluster() try {
   network_.set_quality({.delay = {}, .jitter = {}});
   start_all();
   run_until(now());
+  founding_delay_ = actors::default_founding_delay;
 } catch (...) { // from the user's `make_state`. The destructor of this class will not run
   tear_down();
   throw;
@@ -155,27 +165,28 @@ replica_id networked_cluster::elect(duration timeout) {
 }
 
 node_status networked_cluster::status(replica_id id) const {
-  check_usage(runs_nodes(), "only a node has a status, but the option wire is wire_format::course_json");
+  require_nodes("a status");
   find(id);
   if (const auto* const node = node_at(id))
     return node->status();
-  return {node_phase::stopped, "", {}, "it is down"};
+  const auto& reason = machines_[id.value].stop_reason;
+  return {node_phase::stopped, "", {}, reason.empty() ? "it is down" : reason};
 }
 
 void networked_cluster::reset_connections(replica_id id) {
-  check_usage(runs_nodes(), "only nodes have connections, but the option wire is wire_format::course_json");
+  require_nodes("connections");
   controlled_node(id);
   if (auto* const node = node_at(id)) {
-    trace_note("fault", to_string(id) + ": its connections are reset");
+    trace_note("fault", traced_name(id) + ": its connections are reset");
     node->reset_connections();
   }
 }
 
 void networked_cluster::silence_connections(replica_id id, bool inbound) {
-  check_usage(runs_nodes(), "only nodes have connections, but the option wire is wire_format::course_json");
+  require_nodes("connections");
   controlled_node(id);
   if (auto* const node = node_at(id)) {
-    trace_note("fault", fmt::format("{}: its connections discard what it {}", to_string(id),
+    trace_note("fault", fmt::format("{}: its connections discard what it {}", traced_name(id),
                                     inbound ? "is sent" : "sends"));
     node->silence_connections(inbound);
   }
@@ -191,14 +202,17 @@ replica_id networked_cluster::choose_node(replica_id client) {
     return is_up(to) && !network_.is_cut(from, to) && !network_.is_cut(to, from);
   };
   const auto has_majority = [&](replica_id from) {
-    return 2 * static_cast<std::size_t>(std::ranges::count_if(ids(), std::bind_front(reaches, from))) >
-           ids().size();
+    const auto& voters = committed_members().configuration().voters;
+    const auto is_reached = [&](replica_id voter) {
+      return node_of(voter) != no_replica && reaches(from, node_of(voter));
+    };
+    return 2 * static_cast<std::size_t>(std::ranges::count_if(voters, is_reached)) > voters.size();
   };
   const auto current = leader();
   const bool has_leader = current && is_up(*current) && has_majority(*current);
   const auto rank = [&](replica_id id) {
     return !is_alive(id)                                             ? 0
-           : !is_up(id)                                              ? 1
+           : !is_up(id) || !is_member(id)                            ? 1
            : (has_leader ? reaches(id, *current) : has_majority(id)) ? 3
                                                                      : 2;
   };
@@ -234,14 +248,15 @@ void networked_cluster::trace_submission(request_number number, const std::strin
     return;
   const auto& tracked = requests_[number];
   const auto& cmd = tracked.command;
-  recorder()->record_event({to_string(tracked.client), to_string(tracked.last_target), "sent", "command", mid,
-                            cmd.total_bytes(), cmd.size() > 1 ? cmd[1] : "", now()},
+  recorder()->record_event({to_string(tracked.client), traced_name(tracked.last_target), "sent", "command",
+                            mid, cmd.total_bytes(), cmd.size() > 1 ? cmd[1] : "", now()},
                            now());
   request_records_[mid] = trace::current;
 }
 
 void networked_cluster::complete(request_number number, reply result) {
   auto& tracked = requests_[number];
+  submitters_[number] = member_of(tracked.last_target); // it may have had no id at the submission
   tracked.outcome = result.outcome;
   if (result.outcome != outcome::ok) {
     tracked.problem = std::move(result.value);
@@ -252,7 +267,7 @@ void networked_cluster::complete(request_number number, reply result) {
   }
   if (recorder()) {
     const trace::context_scope trace_scope(trace::current);
-    recorder()->record_event({to_string(tracked.last_target), to_string(tracked.client), "sent", "ok",
+    recorder()->record_event({traced_name(tracked.last_target), to_string(tracked.client), "sent", "ok",
                               tracked.mid, result.value.size(), "", now()},
                              now());
     request_records_[tracked.mid] = trace::current;
@@ -289,12 +304,13 @@ std::vector<raft::entry_ptr> networked_cluster::executed_log() const {
   if (!runs_nodes())
     return log;
   actors::exactly_once replayed(settings().make_state);
+  replayed.set_founders(founders());
   for (auto& entry : log) {
     if (!entry)
       continue;
     const auto write = decode_node_request(*entry);
-    if (const auto opening = decode_open_session(*entry))
-      replayed.nodes().open(*opening);
+    if (!write)
+      replayed.apply_bookkeeping(*entry);
     if (!write || !write->sequence)
       continue;
     if (replayed_verdict(replayed, *write, *entry) != actors::node_sessions::verdict::execute)

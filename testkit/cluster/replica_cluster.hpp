@@ -72,7 +72,7 @@ class replica_cluster : public virtual_cluster {
   void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   /// Each process must call these two.
-  void on_replica_started(const virtual_node& node, actors::replica& replica);
+  void on_replica_started(actors::replica& replica) const;
   void check_idle(const virtual_node& node, const actors::replica& replica) const;
 
  private:

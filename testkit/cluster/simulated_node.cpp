@@ -10,7 +10,7 @@ networked_cluster::simulated_node::simulated_node(networked_cluster& cluster, vi
     : cluster_(cluster), machine_(machine), runtime_(make_setup(), *machine.storage.disk, *this) {
   runtime_.start();
   if (actors())
-    cluster_.on_replica_started(machine_, *actors());
+    cluster_.on_replica_started(*actors());
 }
 
 networked_cluster::simulated_node::~simulated_node() {
@@ -20,13 +20,12 @@ networked_cluster::simulated_node::~simulated_node() {
       open->close(has_power);
   for (const auto& [ticket, number] : pending_)
     cluster_.abandon(number);
+  for (const auto& [ticket, result] : pending_admin_)
+    result->reply = {outcome::unknown, "the node has crashed"};
 }
 
 actors::node_runtime_setup networked_cluster::simulated_node::make_setup() {
-  actors::node_identity identity{"test", to_string(machine_.id), {}};
-  for (const auto id : cluster_.ids())
-    identity.members.push_back({to_string(id), to_string(id) + ":1"});
-  return {.identity = std::move(identity),
+  return {.identity = cluster_.identity_of(machine_.id),
           .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
           .raft_thread = cluster_.scheduler(),
           .router_thread = cluster_.scheduler(),
@@ -35,6 +34,7 @@ actors::node_runtime_setup networked_cluster::simulated_node::make_setup() {
           .raft = cluster_.next_raft_options(),
           .router = cluster_.settings().router,
           .max_call_time = cluster_.max_call_time_,
+          .founding_delay = cluster_.founding_delay_,
           .after_step = [this](const raft::core& core, const raft::effects& effects) {
             cluster_.after_step(machine_, core, effects);
           }};
@@ -67,7 +67,7 @@ void networked_cluster::simulated_node::run(const std::function<void()>& action)
     action();
   }
   if (was_founding && actors()) {
-    cluster_.on_replica_started(machine_, *actors());
+    cluster_.on_replica_started(*actors());
     cluster_.on_actors_started(machine_);
   }
 }
@@ -97,9 +97,25 @@ std::string networked_cluster::simulated_node::submit(request_number number) {
   pending_.emplace(ticket, number);
   const trace::context_scope trace_scope(trace::current);
   cluster_.trace_submission(number, mid);
-  cluster_.schedule_for(machine_.id, cluster_.now(),
-                        [this, request] { input([this, request] { runtime_.submit({request}); }); });
+  pass_on(std::move(request));
   return mid;
+}
+
+std::shared_ptr<const networked_cluster::admin_result>
+networked_cluster::simulated_node::submit_admin(command cmd) {
+  pass_on({++last_ticket_, std::move(cmd), false, now() + cluster_.request_timeout_, {}, {true}});
+  return pending_admin_[last_ticket_] = std::make_shared<admin_result>();
+}
+
+void networked_cluster::simulated_node::pass_on(actors::submission request) {
+  cluster_.schedule_for(machine_.id, cluster_.now(),
+                        [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
+}
+
+void networked_cluster::simulated_node::on_comparison(actors::request_ticket ticket,
+                                                      state_comparison result) {
+  if (const auto found = pending_admin_.extract(ticket))
+    *found.mapped() = {reply{outcome::ok, {}}, std::move(result)};
 }
 
 void networked_cluster::simulated_node::on_reply(actors::request_ticket ticket, reply result) {
@@ -107,6 +123,8 @@ void networked_cluster::simulated_node::on_reply(actors::request_ticket ticket, 
     return;
   if (const auto found = pending_.extract(ticket))
     cluster_.complete(found.mapped(), std::move(result));
+  else if (const auto admin = pending_admin_.extract(ticket))
+    admin.mapped()->reply = std::move(result);
   else
     cluster_.add_violation(fmt::format("one reply per request: {} has answered {} again",
                                        to_string(machine_.id), runtime_.id_of(ticket).mid));
@@ -115,6 +133,7 @@ void networked_cluster::simulated_node::on_reply(actors::request_ticket ticket, 
 // ---- the machine
 
 actors::storage& networked_cluster::simulated_node::open_log(const disk::log_identity& identity) {
+  cluster_.on_has_id(machine_, identity);
   if (!disk::file_exists(*machine_.storage.disk,
                          disk::identity_name)) // a virtual_log would create it only later
     disk::disk_log(*machine_.storage.disk, identity, small_segments).take_recovered_state();
@@ -137,24 +156,25 @@ void networked_cluster::simulated_node::on_receiving(const actors::peer_events& 
 // ---- connections
 
 /// Takes a round trip, or fails after a second if the link is cut.
-void networked_cluster::simulated_node::dial(replica_id peer) {
+void networked_cluster::simulated_node::dial(const actors::endpoint& peer) {
   const auto& links = cluster_.network_;
-  const auto self = machine_.id;
-  if (links.is_cut(self, peer) || links.is_cut(peer, self))
+  const auto self = machine_.id, other = cluster_.machine_at(peer.address);
+  if (links.is_cut(self, other) || links.is_cut(other, self))
     return schedule(std::chrono::seconds(1),
                     [this, peer] { runtime_.peers().on_dial_failed(peer, "timed out"); });
-  schedule(links.quality(self, peer).delay + links.quality(peer, self).delay,
+  schedule(links.quality(self, other).delay + links.quality(other, self).delay,
            [this, peer] { finish_dial(peer); });
 }
 
-void networked_cluster::simulated_node::finish_dial(replica_id peer) {
-  auto* const remote = cluster_.node_at(peer);
+void networked_cluster::simulated_node::finish_dial(const actors::endpoint& peer) {
+  const auto other = cluster_.machine_at(peer.address);
+  auto* const remote = cluster_.node_at(other);
   if (!remote)
     return runtime_.peers().on_dial_failed(peer, "Connection refused");
-  const auto own_end = make_end(peer);
+  const auto own_end = make_end(other);
   const auto remote_end = remote->make_end(machine_.id);
   virtual_connection::join(own_end, remote_end);
-  cluster_.schedule_for(peer, cluster_.now(), [remote, remote_end] {
+  cluster_.schedule_for(other, cluster_.now(), [remote, remote_end] {
     remote->input([remote, remote_end] { remote->runtime_.peers().on_accepted(remote_end); });
   });
   runtime_.peers().on_dialed(peer, own_end);

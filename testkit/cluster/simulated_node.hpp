@@ -22,6 +22,8 @@ class networked_cluster::simulated_node final : public node_process, actors::nod
 
   /// Submits a tracked request, and returns its MID.
   std::string submit(request_number number);
+  /// Submits an administrative command. The result is set when it completes, or when the node crashes.
+  std::shared_ptr<const admin_result> submit_admin(command cmd);
   const node_status& status() const { return runtime_.status(); }
   void reset_connections();
   /// Makes the open connections discard what this node sends, or what it is sent.
@@ -30,15 +32,18 @@ class networked_cluster::simulated_node final : public node_process, actors::nod
  private:
   instant now() override { return machine_.clock.to_local(cluster_.now()); }
   void schedule(duration delay, std::function<void()> action) override;
-  void dial(replica_id peer) override;
+  void dial(const actors::endpoint& peer) override;
   actors::storage& open_log(const disk::log_identity& identity) override;
+  trace::recorder* open_trace(const disk::log_identity&) override { return cluster_.recorder(); }
   void on_reply(actors::request_ticket ticket, reply result) override;
+  void on_comparison(actors::request_ticket ticket, state_comparison result) override;
   void on_status(const node_status&) override {}
   void on_sending(replica_id to, const peer_message& message) override;
   void on_receiving(const actors::peer_events& events) override;
 
   actors::node_runtime_setup make_setup();
-  void finish_dial(replica_id peer);
+  void finish_dial(const actors::endpoint& peer);
+  void pass_on(actors::submission request);
   std::shared_ptr<virtual_connection> make_end(replica_id remote);
   /// Runs the action as soon as the thread of Raft runs.
   void input(std::function<void()> action);
@@ -49,6 +54,7 @@ class networked_cluster::simulated_node final : public node_process, actors::nod
   std::deque<std::pair<std::function<void()>, trace::context>> queued_input_;
   std::vector<std::weak_ptr<virtual_connection>> ends_;
   std::map<actors::request_ticket, request_number> pending_;
+  std::map<actors::request_ticket, std::shared_ptr<admin_result>> pending_admin_;
   actors::request_ticket last_ticket_ = 0;
   mutable actors::node_runtime runtime_;
 };

@@ -95,6 +95,13 @@ void test_cluster::reconfigure(replica_id leader, raft::configuration new_member
   cluster_->reconfigure(leader, std::move(new_members));
 }
 
+replica_id test_cluster::add_node(replica_id namesake) { return cluster_->add_node(namesake); }
+reply test_cluster::remove_member(replica_id at, replica_id member) {
+  return cluster_->remove_member(at, member);
+}
+state_comparison test_cluster::compare_states(replica_id at) { return cluster_->compare_states(at); }
+loaded_state test_cluster::load_directory(replica_id id) { return cluster_->load_directory(id); }
+
 const std::vector<replica_id>& test_cluster::ids() const { return cluster_->ids(); }
 std::optional<replica_id> test_cluster::leader() const { return cluster_->leader(); }
 bool test_cluster::running(replica_id id) const { return cluster_->running(id); }

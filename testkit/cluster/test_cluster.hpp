@@ -226,8 +226,9 @@ class test_cluster {
   /// Delays the replica's writes; a crash during the delay loses them. Throws unless `latency` is from 0 to
   /// one day.
   void set_storage_latency(replica_id id, duration latency);
-  /// Erases a replica's storage. The other nodes then refuse a node, which never counts as `running` again. A
-  /// course replica cannot tell, so violations may follow. Throws if the replica is running.
+  /// Erases a replica's storage. At its next start, a node joins in place of its former self, and counts as
+  /// `running` from then on. A course replica cannot tell, so violations may follow. Throws if the replica is
+  /// running.
   void wipe(replica_id id);
   /// Fails one of the next disk operations (1: the next one), so that the replica stops itself. Throws if
   /// `operations` is 0. Without the option `durable`, it also throws unless `operations` is 1 and the replica
@@ -279,23 +280,39 @@ class test_cluster {
   void transfer_leadership(replica_id from, replica_id to);
   /// Proposes a configuration; `with_role` builds one. Throws if `leader` is down or paused, or refuses: it
   /// must be the leader, the previous change must be committed, and at most one voter may differ. Throws for
-  /// nodes, whose members are fixed.
+  /// nodes, which have the next four calls instead.
   void reconfigure(replica_id leader, raft::configuration new_members);
+
+  // ---- the members of nodes. These throw for course replicas. A node's name is its id, as text. It gets
+  // another id in Raft when it joins, and `members` and traces show that one.
+
+  /// Starts a further node with an empty directory, and returns its id, which `ids` then has too. It joins
+  /// while the cluster runs. A node lists all nodes that exist when it starts, so the only founder of a
+  /// cluster must be restarted first. Throws if there are 21 nodes, including removed ones.
+  /// @param namesake  gives it the name of this node, which it replaces once that one is silent
+  replica_id add_node(replica_id namesake = no_replica);
+  /// Calls `node::remove_member` at the node `at`, and runs until it has a result. Throws if `at` is down.
+  reply remove_member(replica_id at, replica_id member);
+  /// The same for `node::compare_states`.
+  state_comparison compare_states(replica_id at);
+  /// Does what `troupe::load_directory` does. Throws unless the node is down.
+  loaded_state load_directory(replica_id id);
 
   // ---- inspection
 
-  /// Returns the ids of all replicas, in order.
+  /// Returns the ids of all replicas, in order. `add_node` invalidates its iterators.
   const std::vector<replica_id>& ids() const;
   /// Returns the running leader with the highest term, if any. It may be paused or cut off.
   std::optional<replica_id> leader() const;
   /// Whether the replica is up, even if it is paused. One that has stopped itself goes down when the cluster
   /// next runs.
   bool running(replica_id id) const;
-  /// Returns what `node::status` would. Throws for course replicas.
+  /// Returns what `node::status` would, also why a node has stopped itself. Throws for course replicas.
   node_status status(replica_id id) const;
   /// Whether the replica is paused.
   bool paused(replica_id id) const;
-  /// Whether all replicas are running, and have committed their whole logs up to the same index.
+  /// Whether all replicas are running, and have committed their whole logs up to the same index. Nodes that
+  /// have left the cluster do not count.
   bool has_converged() const;
   /// Returns the latest configuration in the replica's log.
   raft::configuration members(replica_id id) const;

@@ -25,6 +25,7 @@
 #include "testkit/cluster/virtual_log.hpp"
 
 #include <cstdint>
+#include <deque>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -244,7 +245,8 @@ class virtual_cluster {
   /// The leader, if it has committed an entry of its term and a majority follows it.
   std::optional<replica_id> established_leader() const;
   /// Whether all nodes are running, and have committed their whole logs up to the same index.
-  bool has_converged() const;
+  bool has_converged() const { return have_converged(ids_); }
+  bool have_converged(const std::vector<replica_id>& nodes) const;
   /// Whether a majority of voters remains without the `faulty` nodes, in the configuration of every node.
   virtual bool has_quorum_without(const std::set<replica_id>& faulty) const;
   /// The number of successful elections.
@@ -286,6 +288,8 @@ class virtual_cluster {
   virtual std::unique_ptr<node_process> make_process(virtual_node& node) = 0;
   /// Called when a node stops itself. Returns whether it had a good reason, other than a disk failure.
   virtual bool on_fatal(virtual_node&, const std::string& /*reason*/) { return false; }
+  /// Called when a node refuses to start. Returns whether it had a good reason, other than a disk failure.
+  virtual bool on_refused_start(virtual_node&, const std::string& /*reason*/) { return false; }
   /// The expiry of the router's read lease in true time, or the distant past if it has none.
   virtual instant router_lease_expiry(const virtual_node&) const { return instant{duration::min()}; }
 
@@ -301,6 +305,8 @@ class virtual_cluster {
   /// early, if the process has ended: the router must then finish its message.
   /// Precondition: `routers_take_time` is set.
   bool keep_router_busy(virtual_node& node, duration length);
+  /// Adds a machine that is down, and has an empty disk. Throws if there are 21.
+  virtual_node& add_machine(call_name call = {});
   /// Gives the node another id in Raft, under which it has stored nothing yet.
   void change_member(virtual_node& node, replica_id member);
   bool has_lost_storage(replica_id member) const { return lost_storage_.contains(member); }
@@ -319,6 +325,8 @@ class virtual_cluster {
   void emit_log(replica_id id, actors::log_level level, const std::string& text);
 
   replica_view view_of(const virtual_node& node, const raft::core& core) const;
+  /// The id of a machine or a client in a trace, which knows a machine by its id in Raft.
+  std::string traced_name(replica_id id) const;
 
   // ---- checks, which throw in the name of their caller
 
@@ -418,7 +426,6 @@ class virtual_cluster {
   /// Records a change of a fault that lasts. An empty state ends it.
   void trace_condition(const std::string& subject, const std::string& state);
   void trace_conditions(const virtual_node& node);
-  std::string traced_name(replica_id id) const;
   checker_set make_checkers();
   bool has_stored(replica_id member, log_index index, term_number term) const;
   void check_start(const virtual_node& node);
@@ -464,7 +471,7 @@ class virtual_cluster {
   bool livelocked_ = false; ///< virtual time has stopped advancing
   actors::loop_scheduler scheduler_{actors::time_source::virtual_time};
   std::unique_ptr<fiber> fiber_; ///< on which the next actor runs, if `routers_take_time` is set
-  std::vector<virtual_node> nodes_;
+  std::deque<virtual_node> nodes_;
   std::map<replica_id, std::unique_ptr<virtual_log>> logs_; ///< of the current processes
 };
 

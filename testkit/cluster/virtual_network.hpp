@@ -36,6 +36,7 @@ class virtual_network final : public network_links {
   virtual_network(std::size_t replicas, traffic kind, random_source rng, deliver_hook deliver)
       : network_links(replicas, kind == traffic::datagrams, kind != traffic::streams_of_nodes),
         rng_(std::move(rng)), deliver_(std::move(deliver)) {}
+  using network_links::add_replica;
   void on_delivery_status(status_hook hook) { on_status_ = std::move(hook); }
   void on_change(std::function<void()> hook) { on_change_ = std::move(hook); }
   void on_take(std::function<void(const held_message&)> hook) { on_take_ = std::move(hook); }

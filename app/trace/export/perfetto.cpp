@@ -111,6 +111,9 @@ class perfetto_exporter : public exporter {
 
   void add(const trace_record& record) override {
     latest_ = std::max({latest_, record.begin, record.end});
+    if (record.event == "name")
+      write_metadata("process_labels", pid_of(record.replica), pid_of(record.replica) * threads_per_process,
+                     fmt::format("\"labels\":{}", quote_json(record.text)));
     if (record.kind == event_kind::note)
       return write_instant(record);
     const auto pid = pid_of(process_of(record));

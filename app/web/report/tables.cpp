@@ -248,6 +248,11 @@ tables make_tables(const trace::timeline& timeline) {
   }
   std::erase_if(ids, [](const auto& id) { return id.empty() || id == "FFFF" || trace::is_client_id(id); });
   out.replicas.assign(ids.begin(), ids.end());
+  const auto names = out.names;
+  for (auto& [id, name] : out.names) // a member that replaces another has its name
+    if (std::ranges::count_if(names, [&own = name](const auto& other) { return other.second == own; }) > 1 ||
+        (name != id && ids.contains(name)))
+      name += " (" + id + ")";
   out.is_foreign = std::ranges::count(timeline.records(), event_kind::message, &trace_record::kind) == 0;
   out.zero_ns = timeline.start_time();
   return out;

@@ -162,29 +162,6 @@ TEST_CASE_FIXTURE(nodes, "nodes: a follower with a full disk says so, and still 
   CHECK(status(origin).problem == "");
 }
 
-TEST_CASE("nodes: wiped nodes neither take their old ids nor found a second cluster") {
-  for (const int wiped_count : {1, 2}) {
-    nodes cluster;
-    const auto first = cluster.elect(), stale = cluster.follower(1), other = cluster.follower(2);
-    cluster.crash(stale);
-    REQUIRE(cluster.put("k", "acknowledged"));
-    cluster.crash(first);
-    cluster.crash(other);
-    const auto wiped = wiped_count == 1 ? std::vector{other} : std::vector{other, stale};
-    for (const auto id : wiped)
-      cluster.wipe(id);
-    cluster.start(other);
-    cluster.start(stale);
-    CHECK(cluster.elect() == no_replica);
-    cluster.start(first);
-    CHECK(cluster.get("k") == (wiped_count == 1 ? std::optional<std::string>("acknowledged") : std::nullopt));
-    for (const auto id : wiped) {
-      CHECK_FALSE(cluster.running(id));
-      CHECK(cluster.status(id).problem.find("it was founded with another directory") != std::string::npos);
-    }
-  }
-}
-
 TEST_CASE("nodes: a power loss at any step of the founding ends in one cluster") {
   std::size_t crashes = 0;
   for (std::size_t operations = 1; operations <= 45; ++operations) {
@@ -197,7 +174,7 @@ TEST_CASE("nodes: a power loss at any step of the founding ends in one cluster")
     const replica_id victim{static_cast<std::uint16_t>(operations % 3)};
     cluster.crash_in_write(victim, operations);
     cluster.start_all();
-    cluster.run_for(40ms);
+    cluster.run_for(2'300ms);
     crashes += cluster.status(victim).phase == node_phase::stopped ? 1 : 0;
     cluster.clear_disk_faults(victim);
     cluster.start_all();

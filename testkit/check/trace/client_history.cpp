@@ -41,6 +41,11 @@ log_replay server_replay = nullptr;
 
 std::string request_key(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
 
+/// Whether a node's request is about its cluster, and not for the state machine.
+bool is_admin(const value& request) {
+  return (request.has("sequence") ? request["sequence"] : request)["is_admin"].text == "true";
+}
+
 } // namespace
 
 void history_collector::add(const trace_record& record) {
@@ -49,7 +54,8 @@ void history_collector::add(const trace_record& record) {
   if (record.kind != event_kind::message)
     return attempts_.add(record);
   for (const auto& request : requests_in(record))
-    add_request(request, record.sent);
+    if (!is_admin(request))
+      add_request(request, record.sent);
   for (const auto& reply : replies_in(record))
     on_reply(record, reply);
   if (record.type == "committed" && record.to == "router")
@@ -144,11 +150,16 @@ void history_collector::on_commit(const value& entries) {
         std::make_shared<raft::entry>(raft::entry{{item["term"].number()}, {index}, raft::no_op{}});
     entry->time = {static_cast<std::int64_t>(item["time"].number())};
     log_.push_back(entry);
-    if (const auto& opening = item["payload"]; opening.has("replaces"))
-      on_session_entry(opening);
+    if (const auto& payload = item["payload"]; payload.has("replaces") && payload.has("node"))
+      on_session_entry(payload);
+    else if (payload.has("voters"))
+      on_configuration(payload);
     for (const auto& request : logged_requests(item["payload"])) {
+      const bool is_executed = !request.has("sequence") || has_log_gaps_ || takes_its_turn(request);
+      if (is_admin(request))
+        continue;
       const auto position = add_request(request, *start_time_);
-      if (request.has("sequence") && !has_log_gaps_ && !takes_its_turn(request))
+      if (!is_executed)
         continue;
       // A script's effects are not in its request.
       any_truncated_ = any_truncated_ || has_truncated_text(request);
@@ -166,6 +177,17 @@ void history_collector::on_session_entry(const value& opening) {
   auto& session = node_sessions_[opening["node"].text];
   if (session.id == opening["replaces"].text)
     session = {opening["session"].text, 0};
+}
+
+/// A node that has left the cluster has no session, and can open none.
+void history_collector::on_configuration(const value& members) {
+  for (auto& [node, session] : node_sessions_) {
+    const auto has_node = [&members, &id = node](const char* list) {
+      return std::ranges::count(members[list].items, id, &value::text) > 0;
+    };
+    if (!has_node("voters") && !has_node("learners"))
+      session.id = "closed";
+  }
 }
 
 /// Whether a node's write is executed where it is in the log; see actors/state/node_sessions.hpp.

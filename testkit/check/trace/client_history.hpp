@@ -65,6 +65,7 @@ class history_collector {
   void on_reply(const trace_record& record, const value& reply);
   void on_commit(const value& entries);
   void on_session_entry(const value& opening);
+  void on_configuration(const value& members);
   bool takes_its_turn(const value& write);
   void on_snapshot(const value& snapshot);
 

@@ -2,6 +2,7 @@
 
 #include "protocol/request_entry.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"
+#include "testkit/cluster/chaos/member_changes.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
 #include "testkit/cluster/virtual_connection.hpp"
 
@@ -14,8 +15,9 @@ namespace {
 
 class replica_driver final : public cluster_driver, private node_driver {
  public:
-  replica_driver(const schedule& plan, trace::recorder* recorder)
-      : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)), steady_state_(cluster_, plan) {}
+  replica_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
+      : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)), steady_state_(cluster_, plan),
+        members_(cluster_, std::move(log)) {}
 
   node_driver& nodes() override { return *this; }
   virtual_cluster& cluster() override { return cluster_; }
@@ -41,6 +43,8 @@ class replica_driver final : public cluster_driver, private node_driver {
     else if (spec.kind == fault_kind::silence)
       for (const auto id : targets)
         cluster_.silence_connections(id, spec.inbound);
+    else if (cluster_.runs_nodes())
+      members_.inject(spec, targets);
     else if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
       cluster_.try_reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
   }
@@ -51,7 +55,7 @@ class replica_driver final : public cluster_driver, private node_driver {
       return;
     const auto reads = is_custom() ? distinct_reads() : std::vector<command>();
     for (const auto id : cluster_.ids())
-      if (!faulty.contains(id) && !(is_custom() && reads.empty()))
+      if (!faulty.contains(id) && cluster_.is_member(id) && !(is_custom() && reads.empty()))
         probes_.push_back({is_custom() ? reads.front() : command{"SET", "probe", to_string(id)}, id});
   }
 
@@ -77,6 +81,8 @@ class replica_driver final : public cluster_driver, private node_driver {
 
   /// Promotes the replicas one at a time.
   bool restore_membership(instant deadline) override {
+    if (cluster_.runs_nodes())
+      return members_.restore(deadline);
     // A change is rejected while another is pending or there is no leader, so retry.
     constexpr duration retry_interval = std::chrono::milliseconds(20);
     const auto has_violation = [this] { return !cluster_.violations().empty(); };
@@ -108,6 +114,8 @@ class replica_driver final : public cluster_driver, private node_driver {
   }
 
   std::vector<std::string> check_steady_state() override {
+    if (cluster_.runs_nodes() && !is_custom())
+      return members_.check_agreement();
     return !cluster_.runs_nodes() && cluster_.ids().size() >= 3 && !compacts_often()
                ? steady_state_.check()
                : std::vector<std::string>();
@@ -132,7 +140,8 @@ class replica_driver final : public cluster_driver, private node_driver {
 
   void repeat_probes() {
     std::erase_if(probes_, [this](const probe& next) {
-      return next.attempt && cluster_.request(*next.attempt).replied_at;
+      return (next.attempt && cluster_.request(*next.attempt).replied_at) ||
+             (next.to != no_replica && !cluster_.is_member(next.to));
     });
     for (auto& next : probes_)
       if ((!next.attempt || cluster_.request(*next.attempt).outcome) &&
@@ -204,6 +213,7 @@ class replica_driver final : public cluster_driver, private node_driver {
   const schedule& schedule_;
   networked_cluster cluster_;
   steady_state_checker steady_state_;
+  member_changes members_;
   std::size_t first_pending_ = 0;
   std::vector<probe> probes_;
   std::map<request_number, std::size_t> planned_; ///< the numbers in the schedule
@@ -211,11 +221,9 @@ class replica_driver final : public cluster_driver, private node_driver {
 
 } // namespace
 
-// NOLINTBEGIN(performance-unnecessary-value-param): the signature is that of driver_factory
 std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder,
-                                                    note_logger) {
-  return std::make_unique<replica_driver>(plan, recorder);
+                                                    note_logger log) {
+  return std::make_unique<replica_driver>(plan, recorder, std::move(log));
 }
-// NOLINTEND(performance-unnecessary-value-param)
 
 } // namespace troupe::testkit::chaos

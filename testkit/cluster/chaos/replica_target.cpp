@@ -207,7 +207,7 @@ class key_value_node final : public target {
   bool has_fault(fault_kind kind) const override {
     using enum fault_kind;
     return kind == stall || kind == reconnect || kind == silence ||
-           (!is_server_only(kind) && kind != duplicate && kind != membership);
+           (!is_server_only(kind) && kind != duplicate);
   }
 
   schedule generate(std::uint64_t seed, const schedule_options& options) const override {
@@ -215,6 +215,7 @@ class key_value_node final : public target {
     for (auto& spec : plan.faults) { // a node has neither links to clients, nor a thread for them
       spec.scope = spec.scope == link_scope::clients ? link_scope::replicas : spec.scope;
       spec.thread = spec.thread == node_thread::clients ? node_thread::router : spec.thread;
+      spec.is_of_node = true;
     }
     return plan;
   }

@@ -80,10 +80,11 @@ struct fault {
   std::uint64_t bit = 0;         ///< for disk_error and corruption: selects the damage
   std::size_t free_segments = 0; ///< for small_disk: the space that is left
   /// For membership: the targets' new role. A server that is to be a learner loses its disk and joins again;
-  /// one without a role is removed and replaced.
+  /// one without a role is removed and replaced. For a node, see member_changes.hpp.
   member_role role = member_role::voter;
   std::chrono::milliseconds skew{0};         ///< for the faults of clocks: how far ahead
   node_thread thread = node_thread::clients; ///< for stall
+  bool is_of_node = false;                   ///< the target runs `troupe::node`
 };
 
 struct planned_request {

@@ -156,6 +156,11 @@ std::string describe(const fault& spec) {
   case fault_kind::transfer:
     return fmt::format("{}: transfer leadership to {}", text, targets);
   case fault_kind::membership:
+    if (spec.is_of_node)
+      return fmt::format("{}: {}", text,
+                         spec.role == member_role::voter     ? "add a node"
+                         : spec.role == member_role::learner ? "replace the disk of " + targets
+                                                             : "remove " + targets);
     return fmt::format("{}: the leader {}", text,
                        describe(spec.role, spec.targets_leader ? "itself" : join_ids(spec.targets)));
   case fault_kind::log_clock_step:

@@ -1,0 +1,49 @@
+#pragma once
+// How a member answers an empty directory that asks to join. It stores no request: the leader proposes the
+// join, every member reports what is committed so far, and the joining node asks again.
+
+#include "actors/node/peer_connections.hpp"
+
+namespace troupe::actors {
+
+class admission {
+ public:
+  /// A member at another address is replaced only after this many checks in which it was not heard.
+  static constexpr unsigned min_silent_checks = 5;
+
+  struct decision {
+    frames::bootstrap_answer answer;
+    std::optional<admit_member> proposal{};
+  };
+
+  /// All arguments must outlive this object.
+  admission(const node_identity& identity, const node_members& members, const peer_connections& peers)
+      : identity_(identity), members_(members), peers_(peers) {}
+
+  /// Call once per second. It counts checks instead of time, so that a pause of this node silences no other.
+  void check();
+  /// @param own  the cluster and the id of this node
+  /// @param leader  `no_replica` if this node knows none
+  decision answer(const endpoint& sender, const cluster::bootstrap_request& request,
+                  const cluster::bootstrap_outcome& own, replica_id leader) const;
+
+  /// The members with which this node has working connections in both directions, and itself.
+  std::vector<replica_id> reachable_members(replica_id self) const;
+  /// Whether this node has founded its cluster alone, and has never admitted another.
+  bool is_lone_founder() const { return !members_.empty() && members_.last_id() == replica_id{0}; }
+  /// Says why a lone founder must not serve requests: it lists a node of another cluster, which may be
+  /// serving the same application. Empty if it may.
+  std::string describe_conflict() const;
+
+ private:
+  bool is_running(const node_member& member) const;
+  bool reaches_quorum(replica_id self) const;
+  std::string refusal_of_leader(const endpoint& sender, cluster::directory_id directory) const;
+
+  const node_identity& identity_;
+  const node_members& members_;
+  const peer_connections& peers_;
+  std::map<replica_id, unsigned> silent_checks_;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,107 @@
+#include "testkit/cluster/chaos/member_changes.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+void member_changes::inject(const fault& spec, const std::vector<replica_id>& targets) {
+  if (spec.role == member_role::voter)
+    return add();
+  const auto& ids = cluster_.ids();
+  for (const auto id : targets) {
+    const auto caller = ids[spec.number % ids.size()];
+    if (spec.role == member_role::learner && survives_loss_of(id))
+      replace_disk(id);
+    else if (spec.role == member_role::none && cluster_.is_alive(caller))
+      removals_.push_back(cluster_.begin_removal(caller, id));
+    else
+      log_(fmt::format("f{} spares {}", spec.number, to_string(id)));
+  }
+}
+
+void member_changes::add() {
+  const auto& ids = cluster_.ids();
+  if (const auto former = std::ranges::find_if(ids, [this](replica_id id) { return cluster_.has_left(id); });
+      former != ids.end())
+    replace_disk(*former);
+  else if (ids.size() < max_machines_)
+    cluster_.add_node();
+}
+
+void member_changes::replace_disk(replica_id id) {
+  cluster_.crash(id);
+  cluster_.wipe(id);
+  cluster_.start(id);
+}
+
+/// One whose outcome is unknown may still be executed.
+bool member_changes::has_pending_removal() const {
+  return std::ranges::any_of(removals_, [](const auto& removal) {
+    return !removal->reply || removal->reply->outcome == outcome::unknown;
+  });
+}
+
+/// No design survives the loss of a majority. A voter that is about to go, or a learner without a disk that
+/// is about to be promoted, could leave too few.
+bool member_changes::survives_loss_of(replica_id id) const {
+  const auto& members = cluster_.committed_members();
+  const auto has_disk = [this](const actors::node_member& member) {
+    return cluster_.node_of(member.id) != no_replica;
+  };
+  const auto is_voter_or_has_disk = [&](const actors::node_member& member) {
+    return members.configuration().is_voter(member.id) || has_disk(member);
+  };
+  return cluster_.has_left(id) ||
+         (members.configuration().voters.size() >= 3 && members.leaving().empty() && !has_pending_removal() &&
+          std::ranges::all_of(members.members(), is_voter_or_has_disk) && cluster_.has_quorum_without({id}));
+}
+
+/// A last learner is not promoted if that would make the number of voters even.
+bool member_changes::is_restored() const {
+  const auto& members = cluster_.committed_members();
+  const auto& [voters, learners] = members.configuration();
+  const auto leader = cluster_.leader();
+  return leader && cluster_.core(*leader).commit_index() == cluster_.core(*leader).log().last_index() &&
+         members.leaving().empty() && voters.size() + learners.size() == cluster_.ids().size() &&
+         learners.size() <= voters.size() % 2 && std::ranges::all_of(cluster_.ids(), [this](replica_id id) {
+           return cluster_.is_member(id) && cluster_.status(id).phase == node_phase::ready;
+         });
+}
+
+/// It follows the advice of each node's status.
+bool member_changes::restore(instant deadline) {
+  constexpr duration interval = std::chrono::milliseconds(100);
+  const auto has_violation = [this] { return !cluster_.violations().empty(); };
+  // A restart ends the removals that a node still resends, and lets a lone founder list the other machines.
+  for (const auto id : cluster_.ids())
+    if (has_pending_removal() || (id == cluster_.ids().front() &&
+                                  cluster_.committed_members().members().size() < cluster_.ids().size())) {
+      cluster_.crash(id);
+      cluster_.start(id);
+    }
+  while (cluster_.now() < deadline && !has_violation()) {
+    for (const auto id : cluster_.ids())
+      if (!cluster_.is_alive(id) && cluster_.has_left(id))
+        replace_disk(id);
+    if (is_restored())
+      return true;
+    cluster_.run_until(has_violation, std::min(cluster_.now() + interval, deadline));
+  }
+  return false;
+}
+
+/// A connection that a fault has silenced loses an answer until it is replaced. That can take longer than the
+/// timeout of a run.
+std::vector<std::string> member_changes::check_agreement() {
+  const auto deadline = cluster_.now() + std::chrono::minutes(1);
+  for (;;) {
+    const auto result = cluster_.compare_states(cluster_.ids().back());
+    if (result.all_agree())
+      return {};
+    if (!result.differing.empty() || cluster_.now() >= deadline)
+      return {fmt::format("healthy nodes agree: {} differ, and {} have not answered. {}",
+                          result.differing.size(), result.unanswered.size(), result.problem)};
+  }
+}
+
+} // namespace troupe::testkit::chaos

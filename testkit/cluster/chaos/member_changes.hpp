@@ -1,0 +1,39 @@
+#pragma once
+// Changes the members of a cluster of nodes in a chaos run, as an operator would. The `role` of a fault says
+// how:
+//
+//   voter     adds a node: a removed one with an empty disk, or else a new machine
+//   learner   replaces the disk of each target
+//   none      removes each target
+
+#include "testkit/cluster/chaos/cluster_driver.hpp"
+
+namespace troupe::testkit::chaos {
+
+class member_changes {
+ public:
+  /// @param cluster  must outlive this object
+  member_changes(networked_cluster& cluster, note_logger log)
+      : cluster_(cluster), log_(std::move(log)), max_machines_(cluster.ids().size() + 2) {}
+
+  void inject(const fault& spec, const std::vector<replica_id>& targets);
+  /// Runs until every machine has a member, and Raft's configuration is final. Returns false at `deadline` or
+  /// on a violation.
+  bool restore(instant deadline);
+  /// Calls `compare_states` in a cluster without faults, and returns the violations.
+  std::vector<std::string> check_agreement();
+
+ private:
+  void add();
+  void replace_disk(replica_id id);
+  bool survives_loss_of(replica_id id) const;
+  bool has_pending_removal() const;
+  bool is_restored() const;
+
+  networked_cluster& cluster_;
+  note_logger log_;
+  std::size_t max_machines_;
+  std::vector<std::shared_ptr<const networked_cluster::admin_result>> removals_;
+};
+
+} // namespace troupe::testkit::chaos

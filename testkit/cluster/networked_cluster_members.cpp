@@ -1,0 +1,157 @@
+// The members of a networked_cluster that runs nodes: their names and addresses, and the calls that change
+// them.
+
+#include "actors/node/stored_state.hpp"
+#include "protocol/cluster/host_port.hpp"
+#include "protocol/request_entry.hpp"
+#include "testkit/cluster/simulated_node.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+constexpr std::string_view application = "test";
+constexpr std::uint16_t first_port = 7100;
+
+std::string address_of(replica_id machine) { return fmt::format("127.0.0.1:{}", first_port + machine.value); }
+
+} // namespace
+
+// ---- names and addresses
+
+replica_id networked_cluster::machine_at(const std::string& address) const {
+  return ids().at(parse_host_port(address).value().port - first_port);
+}
+
+/// A node lists every name that exists when it starts, at the newest machine that has it.
+actors::node_identity networked_cluster::identity_of(replica_id id) const {
+  std::map<std::string, replica_id> listed;
+  for (const auto other : machines_[id.value].lists_only_founders ? initial_members().voters : ids())
+    listed[machines_[other.value].name] = other;
+  actors::node_identity identity{std::string(application), machines_[id.value].name, {}};
+  listed[identity.name] = id;
+  for (const auto& [name, other] : listed)
+    identity.listed.push_back({name, address_of(other)});
+  return identity;
+}
+
+std::vector<cluster::initial_member> networked_cluster::founders() const {
+  std::vector<cluster::initial_member> all;
+  for (const auto id : initial_members().voters)
+    all.push_back({id, to_string(id), address_of(id)});
+  return all;
+}
+
+// ---- checks
+
+void networked_cluster::on_has_id(virtual_node& node, const disk::log_identity& identity) {
+  const auto& name = machines_[node.id.value].name;
+  if (std::exchange(node.member, identity.self) != identity.self && to_string(identity.self) != name &&
+      recorder())
+    recorder()->record_event("name", to_string(identity.self), name, now());
+  machines_[node.id.value].cluster_name = identity.cluster_name;
+  for (const auto& other : machines_)
+    if (!other.cluster_name.empty() && other.cluster_name != identity.cluster_name)
+      add_violation(fmt::format("one cluster is founded: {} belongs to {}, but {} to {}", name,
+                                identity.cluster_name, other.name, other.cluster_name));
+  const std::pair directory(node.id, node.storage.disk_count);
+  if (id_owners_.try_emplace({identity.cluster_name, identity.self}, directory).first->second != directory)
+    add_violation(fmt::format("ids are never reused: {} has a new directory and the old id {}", name,
+                              to_string(identity.self)));
+}
+
+bool networked_cluster::on_fatal(virtual_node& node, const std::string& reason) {
+  if (!runs_nodes())
+    return false;
+  machines_[node.id.value].stop_reason = reason;
+  if (reason.starts_with(actors::node_has_left))
+    return has_left(node.id);
+  if (reason.find("lacks entries that this node had acknowledged") != reason.npos)
+    return has_lost_storage(node.member);
+  // Without a log, a node cannot wait for space.
+  return !node.actors() && node.storage.disk->capacity() != disk::unlimited_bytes;
+}
+
+/// Writes still go through the sessions, which decide whether a removal is executed.
+const actors::node_members& networked_cluster::committed_members() const {
+  if (!member_replay_)
+    member_replay_.emplace(actors::make_key_value_store).set_founders(founders());
+  for (const auto& log = committed(); next_member_entry_ < log.size() && log[next_member_entry_];
+       ++next_member_entry_) {
+    const auto& entry = *log[next_member_entry_];
+    auto write = decode_node_request(entry);
+    if (!write) {
+      member_replay_->apply_bookkeeping(entry);
+      continue;
+    }
+    if (!write->is_admin())
+      write->command = {"DEL", "k"};
+    member_replay_->apply_in_order(*write, {entry.index, entry.term, entry.time, write->id});
+  }
+  return member_replay_->members();
+}
+
+bool networked_cluster::has_converged() const {
+  auto remaining = ids();
+  std::erase_if(remaining, [this](replica_id id) { return runs_nodes() && has_left(id); });
+  return have_converged(remaining);
+}
+
+// ---- calls
+
+replica_id networked_cluster::add_node(replica_id namesake) {
+  require_nodes("names");
+  if (namesake != no_replica)
+    find(namesake);
+  const auto id = add_machine().id;
+  machines_.push_back({namesake == no_replica ? to_string(id) : machines_[namesake.value].name});
+  network_.add_replica();
+  start(id);
+  return id;
+}
+
+std::shared_ptr<const networked_cluster::admin_result>
+networked_cluster::submit_admin(replica_id at, command cmd, call_name call) {
+  require_nodes("this call", call);
+  controlled_node(at, call);
+  if (!is_alive(at))
+    throw_usage_error(call, fmt::format("{} is down, so nothing can be submitted there", to_string(at)));
+  return node_at(at)->submit_admin(std::move(cmd));
+}
+
+/// A node answers at its timeout, unless it is paused.
+networked_cluster::admin_result networked_cluster::await(const std::shared_ptr<const admin_result>& result,
+                                                         call_name call) {
+  if (run_until([&] { return result->reply.has_value(); },
+                deadline_after(request_timeout_ + default_timeout, call)))
+    return *result;
+  return {reply{outcome::unknown, "the node has not answered"}};
+}
+
+std::shared_ptr<const networked_cluster::admin_result>
+networked_cluster::begin_removal(replica_id at, replica_id member, call_name call) {
+  require_nodes("this call", call);
+  find(member, call);
+  return submit_admin(at, {remove_member_command, machines_[member.value].name}, call);
+}
+
+reply networked_cluster::remove_member(replica_id at, replica_id member) {
+  return *await(begin_removal(at, member)).reply;
+}
+
+state_comparison networked_cluster::compare_states(replica_id at) {
+  auto [answer, comparison] = await(submit_admin(at, {compare_states_command}, "compare_states"));
+  if (answer->outcome != outcome::ok)
+    comparison.problem = std::move(answer->value);
+  return comparison;
+}
+
+loaded_state networked_cluster::load_directory(replica_id id) {
+  require_nodes("directories of this kind");
+  auto files = stopped_node(id).storage.disk->copy();
+  return actors::load_stored_state(files, application, settings().make_state);
+}
+
+} // namespace troupe::testkit
