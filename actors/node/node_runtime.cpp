@@ -307,7 +307,7 @@ void node_runtime::check_every_second() {
   trouble_ = describe_trouble();
   update_status();
   poll_admin_requests();
-  if (is_founding() && machine_.now() >= may_found_at_)
+  if (is_founding() && machine_.now() >= may_found_at_ + check_interval)
     log_rarely(log_level::warning, status_.problem);
   machine_.schedule(check_interval, [this] { check_every_second(); });
 }
@@ -332,6 +332,10 @@ std::string node_runtime::describe_wait() const {
     return conflict_;
   if (leader_ != no_replica && !is_session_open_)
     return "waiting for the leader to commit this node's start";
+  // An operator who has replaced a disk takes `ready` to mean that the cluster survives a failure again.
+  if (const auto& configuration = members_.configuration();
+      leader_ != no_replica && configuration.is_learner(self_) && configuration.voters.size() % 2 == 0)
+    return "this node is a learner, and becomes a voter once it has caught up";
   if (const auto* const own = members_.find(self_); leader_ != no_replica)
     return members_.was_removed(self_) || (own && own->session == setup_.session)
                ? ""

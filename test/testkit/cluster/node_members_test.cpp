@@ -94,7 +94,8 @@ TEST_CASE_FIXTURE(nodes, "members: every disk can be replaced in turn, under a n
   put("k", "v");
   for (const auto id : {elect(), follower(1), follower(2)}) {
     replace_disk(id);
-    CHECK(await_roles(id, "vvv"));
+    CHECK(run_until([&] { return status(id).phase == node_phase::ready; }, now() + 60s));
+    CHECK(roles(id) == "vvv");
   }
   CHECK(members({0}).voters == std::vector<replica_id>{{3}, {4}, {5}});
   for (const auto id : ids())
