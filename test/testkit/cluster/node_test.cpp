@@ -180,6 +180,7 @@ TEST_CASE("nodes: a power loss at any step of the founding ends in one cluster")
     cluster.start_all();
     CHECK(cluster.put("k", "v"));
     CHECK(cluster.run_until([&] { return cluster.has_converged(); }, cluster.now() + 5s));
+    CHECK(cluster.members(victim).voters == cluster.ids()); // it has kept its disk, and so is a founder
   }
   CHECK(crashes >= 20);
 }
