@@ -33,6 +33,18 @@ struct nodes : testkit::cluster_fixture<3> {
     wipe(id);
     start(id);
   }
+  /// Starts over with empty disks, and runs until this long after the nodes may found their cluster.
+  void found_again_for(duration length) {
+    for (const auto id : ids()) { // nothing has been committed yet
+      crash(id);
+      wipe(id);
+    }
+    for (const auto id : ids()) {
+      start(id);
+      run_for(30ms);
+    }
+    run_for(1'900ms + length);
+  }
   /// Submits a write every 10 ms.
   void begin_load(replica_id at, int writes) {
     for (int i = 0; i < writes; ++i)
@@ -305,15 +317,7 @@ TEST_CASE("members: a disk that is lost at any step of the founding ends in one 
   for (int step = 0; step < 60; ++step) {
     CAPTURE(step);
     nodes cluster({.seed = static_cast<std::uint64_t>(step) + 1, .network = {.delay = 10ms}});
-    for (const auto id : cluster.ids()) { // nothing has been committed yet
-      cluster.crash(id);
-      cluster.wipe(id);
-    }
-    for (const auto id : cluster.ids()) {
-      cluster.start(id);
-      cluster.run_for(30ms);
-    }
-    cluster.run_for(1'900ms + step * 10ms);
+    cluster.found_again_for(step * 10ms);
     const replica_id victim{static_cast<std::uint16_t>(step % 3)};
     cluster.replace_disk(victim);
     CHECK(cluster.await_roles(victim, "vvv"));
@@ -321,6 +325,20 @@ TEST_CASE("members: a disk that is lost at any step of the founding ends in one 
   }
   CHECK(joins >= 10);
   CHECK(foundings >= 10);
+}
+
+TEST_CASE("members: a node that is killed at any step of the founding remains a founder") {
+  for (int step = 0; step < 180; ++step) {
+    CAPTURE(step);
+    nodes cluster({.network = {.delay = 10ms}});
+    cluster.found_again_for(step / 3 * 7ms);
+    const replica_id victim{static_cast<std::uint16_t>(step % 3)};
+    cluster.crash(victim);
+    cluster.run_for(1s);
+    cluster.start(victim);
+    REQUIRE(cluster.await_roles(victim, "vvv"));
+    CHECK(cluster.members(victim).voters == cluster.ids());
+  }
 }
 
 TEST_CASE("members: a power loss of any node at any step of a replacement or a removal loses nothing") {
