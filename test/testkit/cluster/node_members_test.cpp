@@ -348,7 +348,8 @@ TEST_CASE("members: a power loss of any node at any step of a replacement or a r
       for (bool has_crashed = true; has_crashed; ++operations) {
         INFO(is_removal, " ", position, " ", operations);
         nodes cluster({.seed = operations});
-        const auto subject = cluster.follower(operations % 2), victim = cluster.follower(position);
+        const auto subject = cluster.follower(operations % 2 == 0 ? 0 : 1),
+                   victim = cluster.follower(position);
         const auto caller = cluster.follower(2);
         cluster.put("k", "v");
         if (!is_removal) {
