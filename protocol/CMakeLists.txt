@@ -12,6 +12,7 @@ troupe_library(troupe_protocol INSTALL
     raft/follower.cpp
     raft/membership.cpp
     raft/leader.cpp
+    raft/leadership_advisor.cpp
     raft/lease.cpp
     raft/log.cpp
     raft/options.cpp

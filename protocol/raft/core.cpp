@@ -33,8 +33,8 @@ duration random_between(duration low, duration high, std::uint64_t& state) {
 
 core::core(replica_id self, configuration initial, const options& opts, instant now, stored_state recovered)
     : self_(self), options_(opts), rng_state_(opts.seed ^ (std::uint64_t{self.value} << 32)),
-      stalls_(opts.stall_margin, opts.max_timeout_scale, now), hard_state_(recovered.hard_state),
-      log_(opts.entry_size, recovered.source), snapshot_(recovered.snapshot), now_(now) {
+      advisor_(opts, now), hard_state_(recovered.hard_state), log_(opts.entry_size, recovered.source),
+      snapshot_(recovered.snapshot), now_(now) {
   if (const auto error = validate_options(opts))
     throw invariant_violation(*error);
   if (snapshot_) {
@@ -108,7 +108,7 @@ effects core::step(instant now, input in, wall_time log_time) {
   commit_up_to(std::exchange(recovered_commit_, {}), false); // the leader that committed these has replied
   std::visit([this](auto& event) { handle(event); }, in);
   leader_step();
-  measure_commit_latency();
+  advisor_.on_step_end(*this, now_);
   log_.evict(std::min(commit_, stored_), options_.max_cached_bytes);
   if (hard_state_ != previous_hard_state)
     effects_.write.hard_state = hard_state_;
@@ -117,13 +117,6 @@ effects core::step(instant now, input in, wall_time log_time) {
     effects_.soft_state = soft_state();
   effects_.next_deadline = next_deadline();
   return std::exchange(effects_, {});
-}
-
-void core::measure_commit_latency() {
-  if (known_leader() == no_replica)
-    backoff_.cancel_commit_sample();
-  else
-    backoff_.track_commit(log_.last_index(), commit_, now_);
 }
 
 // ---- inputs
@@ -135,14 +128,14 @@ void core::handle(received& in) {
   if (term > hard_state_.term.value + max_term_jump)
     return reject(
         fmt::format("term {} is too far ahead of the current term {}", term, hard_state_.term.value));
-  connections_.closed.erase(in.from);
+  disconnected_.erase(in.from);
   std::visit([&](auto& message) { on_message(in.from, message); }, in.message);
 }
 
 void core::handle(stored& in) {
-  backoff_.on_stored(in.latency, now_);
+  advisor_.on_stored(in.latency, now_);
   if (election_deadline_ == never)
-    restart_election_timer(backoff_.election_scale());
+    restart_election_timer(advisor_.election_scale());
   // Ignore the completion if the entry was overwritten in the meantime.
   if (log_.term_at(in.index) == in.term)
     stored_ = std::max(stored_, in.index);
@@ -155,10 +148,8 @@ void core::handle(deadline_passed&) {
     return;
   if (now_ >= election_deadline_)
     start_pre_vote();
-  else if (const auto* election = std::get_if<candidate>(&role_); election && now_ >= election->retry_at)
-    request_votes();
-  else if (const auto* pre_vote = std::get_if<pre_candidate>(&role_); pre_vote && now_ >= pre_vote->retry_at)
-    request_pre_votes();
+  else if (votes() && now_ >= votes()->retry_at)
+    role() == role_kind::candidate ? request_votes() : request_pre_votes();
 }
 
 // ---- terms and roles
@@ -173,31 +164,22 @@ bool core::observe_term(term_number term) {
 void core::become_follower(term_number term, replica_id leader) {
   require(term >= hard_state_.term, "term decreased from {} to {}", hard_state_.term.value, term.value);
   const bool was_leader = role() == role_kind::leader;
-  // One follower has given up first. The rest of the backlog would keep the others from voting for it.
-  if (was_leader && term > hard_state_.term && has_avoidable_backlog() &&
-      now_ >= backlog_.timed_since() + options_.election_timeout_min)
-    abandon_backlog();
+  if (was_leader && term > hard_state_.term && advisor_.check_backlog_when_deposed(*this, now_))
+    effects_.stall = stall_kind::replication;
   if (was_leader)
     reject_reads(reject_reason::not_leader);
   // Only a new term clears the vote. A candidate or a leader that steps down within its term has voted for
   // itself, and a second vote could elect a second leader. Drill: pitfall-01-step-down-keeps-vote.
   if (term > hard_state_.term)
-    hard_state_ = {term, no_replica};
-  role_ = follower{leader, {}};
+    hard_state_ = {.term = term, .voted_for = no_replica};
+  role_ = follower{.leader = leader};
   if (was_leader)
     restart_election_timer();
 }
 
 void core::restart_election_timer(int scale) {
-  // Leaves the others time for two attempts. This replica still campaigns, as it may be the only one that can
-  // win.
-  constexpr int stalled_scale = 3;
-  if (stalls_.should_defer_campaign(now_))
-    scale = std::max(scale, stalled_scale);
-  election_deadline_ =
-      now_ + scale * random_between(options_.election_timeout_min, options_.election_timeout_max, rng_state_);
-  if (scale == 1 && campaigns_late()) // after the first attempt of all others
-    election_deadline_ = election_deadline_ + options_.election_timeout_max / 2;
+  const auto drawn = random_between(options_.election_timeout_min, options_.election_timeout_max, rng_state_);
+  election_deadline_ = now_ + advisor_.election_timeout(drawn, scale, now_);
 }
 
 replica_id core::known_leader() const {
@@ -218,22 +200,29 @@ bool core::may_campaign() const {
 
 std::size_t core::quorum() const { return quorum_size(active_configuration().voters.size()); }
 
+const vote_tracker* core::votes() const {
+  if (const auto* election = std::get_if<candidate>(&role_))
+    return &election->votes;
+  const auto* pre_vote = std::get_if<pre_candidate>(&role_);
+  return pre_vote ? &pre_vote->votes : nullptr;
+}
+
+void core::require_role(role_kind expected, std::string_view activity) const {
+  require(role() == expected, "a {} {}", to_string(role()), activity);
+}
+
 instant core::next_deadline() const {
   if (role() == role_kind::leader)
     return leader_deadline();
-  if (const auto* election = std::get_if<candidate>(&role_))
-    return std::min(election_deadline_, election->retry_at);
-  if (const auto* pre_vote = std::get_if<pre_candidate>(&role_))
-    return std::min(election_deadline_, pre_vote->retry_at);
-  return election_deadline_;
+  return votes() ? std::min(election_deadline_, votes()->retry_at) : election_deadline_;
 }
 
 // ---- the log
 
 /// A configuration takes effect when it enters the log, and ends if it is truncated (thesis 4.1). Its commit
 /// therefore proves that a majority uses it, which the next change relies on. A replica that waited to learn
-/// of the commit could fall two changes behind, and form a majority of its own. Drill:
-/// members-removal-undone.
+/// of the commit could fall two changes behind, and form a majority of its own. Drills:
+/// members-change-needs-new-majority and members-removal-undone.
 void core::append_to_log(entry_ptr entry, std::size_t bytes) {
   if (const auto* config = std::get_if<configuration>(&entry->payload))
     configurations_.emplace_back(entry->index, *config);
@@ -242,17 +231,19 @@ void core::append_to_log(entry_ptr entry, std::size_t bytes) {
   log_.append(std::move(entry), bytes);
 }
 
-/// Appends a new entry in the current term. Leader only.
+/// Appends a new entry in the current term.
 void core::append_new(payload data, std::size_t bytes, std::optional<wall_time> timestamp) {
+  require_role(role_kind::leader, "creates an entry");
   append_to_log(std::make_shared<entry>(entry{hard_state_.term, log_.last_index() + 1, std::move(data),
                                               timestamp.value_or(std::max(last_timestamp_, log_time_))}),
                 bytes);
 }
 
 void core::truncate_log_after(log_index index) {
+  require_role(role_kind::follower, "truncates its log");
   require(index >= commit_, "committed entry {} would be lost by truncating after index {}", commit_.value,
           index.value);
-  backoff_.cancel_commit_sample(); // the entry that commits at that index may be another one
+  advisor_.on_truncated();
   log_.truncate_after(index);
   stored_ = std::min(stored_, index);
   while (configurations_.back().first > index)

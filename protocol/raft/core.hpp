@@ -4,7 +4,7 @@
 // storage only to catch up a lagging follower, through `entry_source` and `snapshot_data`.
 //
 //   election.cpp    elections and PreVote (sections 5.2 and 5.4.1, thesis 9.6)
-//   failover.cpp    early elections after a closed connection, slow links, and stalled or unfit leaders
+//   failover.cpp    leader stickiness after a closed connection, and on a slow link
 //   follower.cpp    receiving AppendEntries (section 5.3)
 //   leader.cpp      replication, commit and CheckQuorum (sections 5.3 and 5.4.2, thesis 6.2)
 //   read_index.cpp  ReadIndex and lease reads (section 8, thesis 6.4)
@@ -12,19 +12,18 @@
 //   snapshots.cpp   compaction and InstallSnapshot (section 7)
 //   membership.cpp  transfer_leadership and configuration changes (thesis 3.10 and 4.1)
 //
-// Which followers get a message, and when, is up to replication_policy.hpp.
+// Two collaborators give advice that cannot affect safety. replication_policy.hpp says which followers get a
+// message, and when. leadership_advisor.hpp says when to campaign, to resign or to hand over.
 //
 // "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
-#include "protocol/raft/backlog_detector.hpp"
+#include "protocol/raft/leadership_advisor.hpp"
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
 #include "protocol/raft/quorum_value.hpp"
 #include "protocol/raft/replication_policy.hpp"
-#include "protocol/raft/stall_detector.hpp"
 #include "protocol/raft/step.hpp"
-#include "protocol/raft/timeout_backoff.hpp"
 
 #include <deque>
 #include <map>
@@ -40,7 +39,7 @@ namespace troupe::raft {
 struct follower {
   replica_id leader = no_replica;
   /// The highest index known to match the current leader's log.
-  log_index verified;
+  log_index verified = {};
   /// Prolongs leader stickiness while a large message from the leader is arriving. No lease relies on it.
   instant receiving_until = {};
 };
@@ -48,18 +47,20 @@ struct follower {
 /// The votes of one campaign. Requests without a response are retried with exponential backoff (section 5.1).
 struct vote_tracker {
   std::set<replica_id> granted;
-  std::set<replica_id> responded; ///< granted or rejected
+  std::set<replica_id> responded = {}; ///< granted or rejected
   duration retry_interval{0};
   instant retry_at = never;
 };
 
-struct pre_candidate : vote_tracker {
+struct pre_candidate {
+  vote_tracker votes;
   bool is_retry = false; ///< the previous pre-vote timed out without a leader
 };
 
-struct candidate : vote_tracker {
-  bool transfer = false;
-  std::map<replica_id, log_index> known_commits; ///< the commit index reported by each voter
+struct candidate {
+  vote_tracker votes;
+  bool is_transfer = false;
+  std::map<replica_id, log_index> known_commits = {}; ///< the commit index reported by each voter
 };
 
 struct pending_read {
@@ -108,10 +109,6 @@ struct leader {
   bool needs_timestamp = false; ///< a timestamped entry is needed, for example to expire a key
   /// Set when a transfer starts. timeout_now may be delayed, so leases are unsafe for the rest of the term.
   bool lease_revoked = false;
-  /// The stored index has had this value since `stalled_since`, although writes are pending.
-  log_index stalled_index;
-  instant stalled_since = never;
-  bool is_stopgap = false; ///< it was unfit when it won, and still is
 };
 
 /// A partially received snapshot. All its chunks come from the leader of one term.
@@ -121,16 +118,6 @@ struct incoming_snapshot {
   std::uint64_t size = 0; ///< the bytes passed to storage
   bool is_complete = false;
   std::shared_ptr<snapshot_reader> reader = nullptr;
-};
-
-/// What `connection_closed` has reported.
-struct connection_state {
-  std::set<replica_id> closed; ///< the peers that have sent nothing since
-  /// The leader's connection has closed, and no leader has made contact since. Suspends leader stickiness.
-  bool is_leader_lost = false;
-  /// Until this time, another closed connection in `flapping_term` starts no pre-vote.
-  instant flapping_until;
-  term_number flapping_term;
 };
 
 // ---- the core
@@ -162,6 +149,10 @@ class core {
   /// The highest index that is durable on this replica.
   log_index stored_index() const { return stored_; }
   const raft::configuration& active_configuration() const { return configurations_.back().second; }
+  /// How many voters of the active configuration make a majority.
+  std::size_t quorum() const;
+  /// The votes or pre-votes of the current campaign, or null in any other role.
+  const vote_tracker* votes() const;
   /// The leader state, or null in any other role.
   const leader* as_leader() const { return std::get_if<leader>(&role_); }
   const std::optional<incoming_snapshot>& snapshot_in_transit() const { return incoming_snapshot_; }
@@ -169,10 +160,15 @@ class core {
   instant last_leader_contact() const { return sticks_until_ - options_.election_timeout_min; }
   /// When the read lease expires. In the past if there is no lease.
   instant lease_until() const;
+  /// When this replica campaigns, unless a leader makes contact. Meaningless for a leader, and `never` while
+  /// the timer waits for a vote to be stored.
+  instant election_deadline() const { return election_deadline_; }
   instant next_deadline() const;
   /// How long a leader waits for a follower: the longest election timeout, stretched while latency is high.
-  duration response_timeout() const { return options_.election_timeout_max * backoff_.replication_scale(); }
-  const leader_fitness& fitness() const { return fitness_; }
+  duration response_timeout() const { return advisor_.response_timeout(); }
+  const leader_fitness& fitness() const { return advisor_.fitness(); }
+  /// The peers whose connection has closed, and that have sent nothing since.
+  const std::set<replica_id>& disconnected() const { return disconnected_; }
   /// Why a configuration change would be rejected now, or null if one is allowed.
   const char* reconfigure_error() const;
 
@@ -193,7 +189,6 @@ class core {
   bool observe_term(term_number term);
   void become_follower(term_number term, replica_id leader);
   void restart_election_timer(int scale = 1);
-  void measure_commit_latency();
   void send(replica_id to, peer_message message);
   void send_after_persist(replica_id to, peer_message message);
   void reject(std::string reason) { effects_.input_error = std::move(reason); }
@@ -205,7 +200,7 @@ class core {
   void truncate_log_after(log_index index);
   bool is_voter() const { return active_configuration().is_voter(self_); }
   bool may_campaign() const;
-  std::size_t quorum() const;
+  void require_role(role_kind expected, std::string_view activity) const;
 
   // election.cpp
   void on_message(replica_id from, pre_vote_request& message);
@@ -216,7 +211,7 @@ class core {
   bool can_self_elect() const;
   replica_id recent_leader() const;
   void start_pre_vote();
-  void start_election(bool transfer);
+  void start_election(bool is_transfer);
   void await_election_result(bool is_new_vote);
   void send_to_pending_voters(vote_tracker& votes, const peer_message& message);
   void request_pre_votes();
@@ -228,19 +223,7 @@ class core {
   void handle(connection_closed& in);
   void handle(link_progress& in);
   void handle(apply_progress& in);
-  bool record_leader_disconnect();
   void yield_to_pre_candidate(replica_id from, const pre_vote_request& request);
-  void track_storage_stall();
-  instant storage_deadline() const;
-  instant stall_deadline() const;
-  void step_down_for_stall();
-  bool campaigns_late() const { return fitness_.is_unfit || backlog_.has_failed_recently(now_); }
-  bool should_abandon_backlog();
-  bool has_avoidable_backlog() const;
-  void abandon_backlog();
-  bool is_backlog_mostly_one_entry() const;
-  bool have_followers_a_quorum() const;
-  void hand_over_if_unfit();
 
   // follower.cpp
   void on_message(replica_id from, append_request& message);
@@ -257,6 +240,7 @@ class core {
   progress* find_progress(replica_id id);
   leader_view view() const;
   void leader_step();
+  void step_down();
   void maybe_append_timestamp();
   void advance_commit();
   void learn_commit(log_index index);
@@ -314,19 +298,14 @@ class core {
 
   // membership.cpp
   void on_message(replica_id from, timeout_now& message);
+  void begin_transfer(replica_id to);
   void advance_leadership_transfer();
 
   replica_id self_;
   options options_;
   std::uint64_t rng_state_;
-  timeout_backoff backoff_{options_.election_timeout_min, options_.max_timeout_scale};
-  stall_detector stalls_;
-  backlog_detector backlog_{options_.max_commit_delay};
-  leader_fitness fitness_;
-  /// The earliest time for another handover. It outlasts the term, because two unfit replicas may each take
-  /// the other for fit.
-  instant next_handover_at_;
-  connection_state connections_;
+  leadership_advisor advisor_;
+  std::set<replica_id> disconnected_;
   std::vector<replica_id> confirming_; ///< see apply_progress::confirming
 
   hard_state hard_state_;
@@ -346,6 +325,8 @@ class core {
   instant sticks_until_;
   /// The end of the latest `lease_promise`. Unlike stickiness, it also holds after a closed connection.
   instant promised_until_;
+  /// The leader's connection has closed, and no leader has made contact since. Suspends leader stickiness.
+  bool is_leader_lost_ = false;
   message_id latest_leader_message_; ///< detects duplicated and reordered messages
 
   // Valid only during step().

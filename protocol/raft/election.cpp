@@ -13,36 +13,40 @@ bool core::sticks_to_leader() const {
   if (now_ < promised_until_)
     return true;
   if (const auto* state = std::get_if<follower>(&role_); state && now_ < state->receiving_until)
-    return !connections_.is_leader_lost;
-  return role() == role_kind::leader || (now_ < sticks_until_ && !connections_.is_leader_lost);
+    return !is_leader_lost_;
+  return role() == role_kind::leader || (now_ < sticks_until_ && !is_leader_lost_);
 }
 
 // ---- pre-vote
 
 /// Non-voters send pre-votes too. They cannot win, but the responses identify the leader.
 void core::start_pre_vote() {
+  require(role() != role_kind::leader, "a leader starts a pre-vote");
   if (now_ < promised_until_) { // a candidate votes for itself
     election_deadline_ = promised_until_;
     return;
   }
   // Only the first attempt retransmits, to limit the traffic from a replica that stays partitioned.
   const bool is_first_attempt = role() != role_kind::pre_candidate;
-  const auto retry_interval =
-      connections_.is_leader_lost ? options_.failover_stagger : options_.election_timeout_min / 5;
-  role_ = pre_candidate{{{self_}, {}, retry_interval, never}, !is_first_attempt};
+  const auto retry_interval = is_leader_lost_ ? options_.failover_stagger : options_.election_timeout_min / 5;
+  role_ = pre_candidate{.votes = {.granted = {self_}, .retry_interval = retry_interval},
+                        .is_retry = !is_first_attempt};
   restart_election_timer();
   if (is_quorum({self_}))
     return start_election(false);
   request_pre_votes();
   if (!is_first_attempt)
-    std::get<pre_candidate>(role_).retry_at = never;
+    std::get<pre_candidate>(role_).votes.retry_at = never;
 }
 
 /// The requests wait for pending writes. Otherwise a replica with a stalled disk would keep starting new
 /// terms, and disrupt other candidates.
 void core::request_pre_votes() {
-  send_to_pending_voters(std::get<pre_candidate>(role_),
-                         pre_vote_request{hard_state_.term + 1, log_.last_index(), log_.last_term()});
+  require_role(role_kind::pre_candidate, "requests pre-votes");
+  send_to_pending_voters(std::get<pre_candidate>(role_).votes,
+                         pre_vote_request{.term = hard_state_.term + 1,
+                                          .last_index = log_.last_index(),
+                                          .last_term = log_.last_term()});
 }
 
 /// Sends the request to the voters that have not responded, and schedules a retry. Without retries, few
@@ -50,7 +54,7 @@ void core::request_pre_votes() {
 void core::send_to_pending_voters(vote_tracker& votes, const peer_message& message) {
   for (const auto id : active_configuration().voters)
     if (id != self_ && !votes.responded.contains(id))
-      effects_.send_after_persist.push_back({id, message});
+      send_after_persist(id, message);
   votes.retry_at = now_ + votes.retry_interval;
   votes.retry_interval *= 2;
 }
@@ -62,7 +66,9 @@ void core::on_message(replica_id from, pre_vote_request& message) {
   // Include the current term, or a pre-candidate with a stale term would retry forever.
   const bool granted = message.term > hard_state_.term && !sticks_to_leader() &&
                        log_.is_up_to_date(message.last_index, message.last_term);
-  send(from, pre_vote_reply{hard_state_.term, message.term, granted, recent_leader()});
+  send(from,
+       pre_vote_reply{
+           .term = hard_state_.term, .campaign = message.term, .granted = granted, .lead = recent_leader()});
   if (granted)
     yield_to_pre_candidate(from, message);
 }
@@ -81,24 +87,27 @@ void core::on_message(replica_id from, pre_vote_reply& message) {
   if (!pre_vote || message.campaign != hard_state_.term + 1)
     return;
   // A voter that refuses is asked again, because it may see the leader's connection close a moment later.
-  if (message.granted || !connections_.is_leader_lost)
-    pre_vote->responded.insert(from);
+  if (message.granted || !is_leader_lost_)
+    pre_vote->votes.responded.insert(from);
   // Clients can still be redirected if only the link to the leader is down, or if this replica was removed.
   // Wait for the second attempt, because during the first the leader may have just crashed.
   if (pre_vote->is_retry && message.lead != self_ && message.lead != no_replica)
     effects_.leader_hint = message.lead;
   if (!message.granted)
     return;
-  pre_vote->granted.insert(from);
-  if (is_quorum(pre_vote->granted) && may_campaign())
+  pre_vote->votes.granted.insert(from);
+  if (is_quorum(pre_vote->votes.granted) && may_campaign())
     start_election(false);
 }
 
 // ---- vote
 
-void core::start_election(bool transfer) {
-  hard_state_ = {hard_state_.term + 1, self_};
-  role_ = candidate{{{self_}, {}, options_.election_timeout_min / 20, never}, transfer, {}};
+/// Begins a new term, and votes for itself (section 5.2).
+void core::start_election(bool is_transfer) {
+  require_role(is_transfer ? role_kind::follower : role_kind::pre_candidate, "starts an election");
+  hard_state_ = {.term = hard_state_.term + 1, .voted_for = self_};
+  role_ = candidate{.votes = {.granted = {self_}, .retry_interval = options_.election_timeout_min / 20},
+                    .is_transfer = is_transfer};
   await_election_result(true);
   if (is_quorum({self_}))
     return become_leader();
@@ -111,15 +120,18 @@ void core::await_election_result(bool is_new_vote) {
     return restart_election_timer();
   if (!is_new_vote)
     return;
-  backoff_.on_vote(now_);
+  advisor_.on_vote(now_);
   election_deadline_ = never;
 }
 
 void core::request_votes() {
+  require_role(role_kind::candidate, "requests votes");
   auto& election = std::get<candidate>(role_);
   // The request implies a vote for this replica, so it is sent only once that vote is durable.
-  send_to_pending_voters(
-      election, vote_request{hard_state_.term, log_.last_index(), log_.last_term(), election.transfer});
+  send_to_pending_voters(election.votes, vote_request{.term = hard_state_.term,
+                                                      .last_index = log_.last_index(),
+                                                      .last_term = log_.last_term(),
+                                                      .transfer = election.is_transfer});
 }
 
 /// Grants or refuses a vote. Two guarantees rest on this, and both use that any two majorities share a voter.
@@ -134,7 +146,8 @@ void core::request_votes() {
 /// Drills: section-5-4-1-election-restriction and section-5-4-3-leader-completeness.
 void core::on_message(replica_id from, vote_request& message) {
   if (message.term < hard_state_.term)
-    return send_after_persist(from, vote_reply{hard_state_.term, false, commit_});
+    return send_after_persist(from,
+                              vote_reply{.term = hard_state_.term, .granted = false, .commit = commit_});
   // Stickiness applies even after this replica has seen a higher term: the leader's lease depends on it.
   if (!message.transfer && sticks_to_leader())
     return;
@@ -148,7 +161,7 @@ void core::on_message(replica_id from, vote_request& message) {
     hard_state_.voted_for = from;
     role_ = follower{};
   }
-  send_after_persist(from, vote_reply{hard_state_.term, granted, commit_});
+  send_after_persist(from, vote_reply{.term = hard_state_.term, .granted = granted, .commit = commit_});
 }
 
 void core::on_message(replica_id from, vote_reply& message) {
@@ -159,13 +172,13 @@ void core::on_message(replica_id from, vote_reply& message) {
   auto* election = std::get_if<candidate>(&role_);
   if (!election)
     return;
-  election->responded.insert(from);
+  election->votes.responded.insert(from);
   auto& known_commit = election->known_commits[from];
   known_commit = std::max(known_commit, message.commit);
   if (!message.granted)
     return;
-  election->granted.insert(from);
-  if (is_quorum(election->granted))
+  election->votes.granted.insert(from);
+  if (is_quorum(election->votes.granted))
     become_leader();
 }
 
@@ -177,6 +190,9 @@ bool core::is_quorum(const std::set<replica_id>& granted) const {
 }
 
 void core::become_leader() {
+  require_role(role_kind::candidate, "wins an election");
+  require(hard_state_.voted_for == self_, "the winner of term {} has voted for another",
+          hard_state_.term.value);
   // The winner has every committed entry (section 5.4.3). An earlier leader has already replied for those up
   // to a voter's commit index.
   const auto known_commits = std::move(std::get<candidate>(role_).known_commits);
@@ -190,13 +206,10 @@ void core::become_leader() {
   leader state;
   state.term_start = log_.last_index() + 1;
   state.policy = make_replication_policy(options_.replication);
-  const bool is_transfer = std::get<candidate>(role_).transfer;
-  state.is_stopgap = fitness_.is_unfit && !is_transfer;
+  const bool is_transfer = std::get<candidate>(role_).is_transfer;
   role_ = std::move(state);
-  backlog_.on_elected(is_transfer, now_);
-  backoff_.on_elected(now_);
-  stalls_.on_elected(now_);
-  connections_.is_leader_lost = false;
+  advisor_.on_elected(is_transfer, now_);
+  is_leader_lost_ = false;
   track_followers();
   // Inherited entries commit only with one of this term, and no client may come. Drill: pitfall-14-no-op.
   append_new(no_op{});

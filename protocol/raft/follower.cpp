@@ -15,15 +15,15 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
     return false;
   }
   // A duplicated or reordered message may be arbitrarily old, so it does not prove that the leader is alive.
-  const message_id id{term, sequence};
+  const message_id id{.term = term, .sequence = sequence};
   if (id <= latest_leader_message_)
     return known_leader() == from;
   latest_leader_message_ = id;
-  backoff_.on_leader_contact();
-  connections_.is_leader_lost = false;
+  advisor_.on_leader_contact();
+  is_leader_lost_ = false;
   // A candidate steps down on any message from the leader of its term, even if the logs do not match.
   if (known_leader() != from)
-    role_ = follower{from, {}};
+    role_ = follower{.leader = from};
   restart_election_timer();
   sticks_until_ = now_ + options_.election_timeout_min;
   return true;
@@ -34,7 +34,10 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
 /// pitfall-20-stale-sequence-number.
 void core::reject_stale_leader(replica_id to, term_number sender_term) {
   if (sender_term < hard_state_.term)
-    send_after_persist(to, append_rejected{hard_state_.term, {}, {}, log_.last_index() + 1});
+    send_after_persist(to, append_rejected{.term = hard_state_.term,
+                                           .sequence = {},
+                                           .conflict_term = {},
+                                           .conflict_index = log_.last_index() + 1});
 }
 
 /// Accepts entries only if this log has the one before them (section 5.3).
@@ -51,14 +54,19 @@ void core::on_message(replica_id from, append_request& message) {
   if (!skip_compacted(message))
     return reject("append conflicts with the snapshot");
   if (message.previous_index > log_.last_index())
-    return send_after_persist(from,
-                              append_rejected{hard_state_.term, message.sequence, {}, log_.last_index() + 1});
+    return send_after_persist(from, append_rejected{.term = hard_state_.term,
+                                                    .sequence = message.sequence,
+                                                    .conflict_term = {},
+                                                    .conflict_index = log_.last_index() + 1});
   const auto local_term = log_.term_at(message.previous_index);
   if (local_term != message.previous_term) {
     if (message.previous_index <= commit_)
       return reject("append conflicts with a committed entry");
-    return send_after_persist(from, append_rejected{hard_state_.term, message.sequence, *local_term,
-                                                    log_.first_index_of_term_at(message.previous_index)});
+    return send_after_persist(
+        from, append_rejected{.term = hard_state_.term,
+                              .sequence = message.sequence,
+                              .conflict_term = *local_term,
+                              .conflict_index = log_.first_index_of_term_at(message.previous_index)});
   }
   if (!store_entries(message))
     return;
@@ -68,7 +76,8 @@ void core::on_message(replica_id from, append_request& message) {
   const auto last_matched = message.previous_index + message.entries.size();
   role.verified = std::max(role.verified, last_matched);
   commit_up_to(std::min(message.commit, last_matched), false);
-  send_after_persist(from, append_accepted{hard_state_.term, message.sequence, last_matched});
+  send_after_persist(
+      from, append_accepted{.term = hard_state_.term, .sequence = message.sequence, .match = last_matched});
 }
 
 /// Drops the request's entries that the snapshot covers. They are committed, so they must match; returns
@@ -92,9 +101,17 @@ bool core::skip_compacted(append_request& message) const {
 ///
 /// The end of a request is not the end of the leader's log. A request can arrive after a longer one, which
 /// this replica has acknowledged, and the leader has perhaps committed. Truncating there would take back that
-/// acknowledgement. Only a different term at the same index proves that the leader lacks an entry, which
-/// therefore is not committed. Drills: pitfall-10-stale-appends and pitfall-10-real-conflict.
+/// acknowledgement. Drill: pitfall-10-stale-appends.
+///
+/// Only a different term at the same index proves that the leader lacks an entry. No commit has then counted
+/// this copy. An earlier leader's commit would have put the entry into this leader's log (section 5.4.3), and
+/// a later leader has not reached this replica, or it would refuse the request. That later leader may well
+/// have committed the entry with other copies. Drills: pitfall-10-real-conflict and
+/// pitfall-10-committed-elsewhere.
 bool core::store_entries(append_request& message) {
+  require_role(role_kind::follower, "stores a leader's entries");
+  require(log_.term_at(message.previous_index) == message.previous_term,
+          "entries are stored after entry {}, which does not match", message.previous_index.value);
   for (auto& entry : message.entries) {
     const auto local_term = log_.term_at(entry->index);
     if (local_term == entry->term)

@@ -28,7 +28,7 @@ leader_view core::view() const {
           .configuration = active_configuration(),
           .log = log_,
           .followers = state.followers,
-          .disconnected = connections_.closed,
+          .disconnected = disconnected_,
           .self = self_,
           .now = now_,
           .response_timeout = response_timeout(),
@@ -93,7 +93,7 @@ void core::handle(propose& in) {
     if (outcome.reason == reject_reason::busy || outcome.reason == reject_reason::transferring)
       leader_state().backpressure_active = true;
     if (outcome.reason == reject_reason::none && is_stale)
-      outcome = {log_.last_index(), hard_state_.term, reject_reason::stale_base};
+      outcome = {.index = log_.last_index(), .term = hard_state_.term, .reason = reject_reason::stale_base};
     if (outcome.reason == reject_reason::none) {
       outcome.index = log_.last_index() + 1;
       outcome.term = hard_state_.term;
@@ -126,22 +126,24 @@ void core::maybe_append_timestamp() {
 void core::leader_step() {
   if (role() != role_kind::leader)
     return;
-  if (backoff_.needs_probe(now_) && !is_sole_voter()) // a no-op shows whether the disks have recovered
+  if (advisor_.wants_latency_probe(now_) && !is_sole_voter())
     leader_state().needs_timestamp = true;
   maybe_append_timestamp();
-  track_storage_stall();
-  if (now_ >= stall_deadline())
-    return step_down_for_stall();
+  if (const auto stalled = advisor_.check_stall(*this, now_)) {
+    effects_.stall = stalled;
+    return step_down();
+  }
   if (has_lost_quorum())
-    return become_follower(hard_state_.term, no_replica);
+    return step_down();
   advance_commit();
   if (role() != role_kind::leader)
     return;
-  if (should_abandon_backlog()) {
-    abandon_backlog();
-    return become_follower(hard_state_.term, no_replica);
+  if (advisor_.check_backlog(*this, now_)) {
+    effects_.stall = stall_kind::replication;
+    return step_down();
   }
-  hand_over_if_unfit();
+  if (const auto successor = advisor_.choose_successor(*this, now_); successor != no_replica)
+    begin_transfer(successor);
   advance_leadership_transfer();
   serve_reads();
   replicate();
@@ -150,6 +152,12 @@ void core::leader_step() {
   while (const auto recipient = leader_state().policy->next_commit_recipient(view()))
     send_commit_notice(*find_progress(*recipient));
   maybe_release_backpressure();
+}
+
+/// Ends this leader's office within its term.
+void core::step_down() {
+  require_role(role_kind::leader, "steps down");
+  become_follower(hard_state_.term, no_replica);
 }
 
 /// Commits what a quorum has stored, if that ends in an entry of this term (section 5.4.2).
@@ -161,6 +169,7 @@ void core::leader_step() {
 ///
 /// The leader sends entries while it writes them, so its own copy counts only once it is durable.
 void core::advance_commit() {
+  require_role(role_kind::leader, "counts copies");
   const auto quorum_index = quorum_value<log_index>(stored_, [](const progress& peer) { return peer.match; });
   if (quorum_index <= commit_ || log_.term_at(quorum_index) != hard_state_.term)
     return;
@@ -169,7 +178,7 @@ void core::advance_commit() {
   leader_state().policy->on_commit(view());
   // A leader that has removed itself leads until the removal is committed (thesis 4.2.2).
   if (!is_voter() && configurations_.back().first <= commit_)
-    become_follower(hard_state_.term, no_replica);
+    step_down();
 }
 
 /// Adopts a voter's commit index. This leader has those entries (section 5.4.3), and an earlier leader has
@@ -187,7 +196,7 @@ void core::release_uncommitted_bytes(log_index up_to) {
   const auto bytes_before = state.uncommitted_bytes;
   for (auto i = commit_ + 1; i <= up_to; ++i)
     state.uncommitted_bytes -= std::min(state.uncommitted_bytes, log_.bytes_at(i));
-  backlog_.on_committed(bytes_before - state.uncommitted_bytes);
+  advisor_.on_committed(bytes_before - state.uncommitted_bytes);
 }
 
 // ---- sending
@@ -213,6 +222,7 @@ void core::send_up_to(progress& peer, log_index last) {
 }
 
 void core::send_append(progress& peer) {
+  require_role(role_kind::leader, "sends an append");
   auto& state = leader_state();
   if (peer.is_late(now_, options_)) {
     if (!options_.reliable_transport) // treat the in-flight messages as lost
@@ -221,8 +231,13 @@ void core::send_append(progress& peer) {
   }
   if (peer.state == progress_state::snapshot || peer.next <= log_.base_index())
     return send_snapshot(peer);
-  append_request message{
-      hard_state_.term, state.next_sequence, peer.next - 1, *log_.term_at(peer.next - 1), commit_, {}};
+  require(peer.next <= log_.last_index() + 1, "next index {} is beyond the log", peer.next.value);
+  append_request message{.term = hard_state_.term,
+                         .sequence = state.next_sequence,
+                         .previous_index = peer.next - 1,
+                         .previous_term = *log_.term_at(peer.next - 1),
+                         .commit = commit_,
+                         .entries = {}};
   log::entry_batch batch;
   if (!peer.is_paused(log_, options_) || now_ >= peer.next_transfer_at(options_))
     batch = log_.slice(peer.next, options_.max_append_bytes);
@@ -231,9 +246,12 @@ void core::send_append(progress& peer) {
   if (peer.next <= log_.last_index())
     peer.catch_up_to = log_.last_index();
   peer.sent_commit = commit_;
-  peer.on_sent(
-      {state.next_sequence, now_, message.previous_index, batch.bytes, message.previous_index <= peer.match},
-      options_);
+  peer.on_sent({.sequence = state.next_sequence,
+                .sent_at = now_,
+                .previous_index = message.previous_index,
+                .bytes = batch.bytes,
+                .must_match = message.previous_index <= peer.match},
+               options_);
   ++state.next_sequence;
   send_as_leader(peer.id, std::move(message));
 }
@@ -267,7 +285,7 @@ void core::send_heartbeats() {
 }
 
 void core::send_commit_notice(progress& peer) {
-  send(peer.id, commit_notice{hard_state_.term, commit_});
+  send(peer.id, commit_notice{.term = hard_state_.term, .commit = commit_});
   peer.sent_commit = commit_;
 }
 
@@ -314,7 +332,7 @@ void core::on_message(replica_id from, append_rejected& message) {
   // healthy followers.
   if (peer->must_match(message.sequence)) {
     // The append was sent after the acknowledgement arrived, so reordering cannot explain the rejection.
-    effects_.lost_entries = lost_entries{from, peer->match};
+    effects_.lost_entries = lost_entries{.follower = from, .match = peer->match};
     return reject("follower lost acknowledged entries");
   }
   // Only the response to an in-flight message may decrease `next`.
@@ -345,8 +363,7 @@ instant core::last_quorum_contact() const {
 
 instant core::leader_deadline() const {
   const auto& state = std::get<leader>(role_);
-  auto deadline =
-      std::min({last_quorum_contact() + response_timeout(), stall_deadline(), backlog_.deadline()});
+  auto deadline = std::min(last_quorum_contact() + response_timeout(), advisor_.next_deadline(*this));
   if (state.transfer)
     deadline = std::min(deadline, state.transfer->deadline);
   if (state.read_round)

@@ -8,20 +8,20 @@ namespace troupe::raft {
 
 // ---- leadership transfer
 
-void core::handle(transfer_leadership& in) {
+void core::handle(transfer_leadership& in) { begin_transfer(in.to); }
+
+void core::begin_transfer(replica_id to) {
   auto* state = std::get_if<leader>(&role_);
   if (!state)
     return reject("only a leader can transfer leadership");
-  if (in.to == self_ || !active_configuration().is_voter(in.to))
-    return reject(fmt::format("cannot transfer leadership to {}: not another voter", to_string(in.to)));
-  if (find_progress(in.to)->is_unreachable(now_, response_timeout()))
-    return reject(fmt::format("cannot transfer leadership to {}: unreachable", to_string(in.to)));
-  // Behind a backlog, the timeout leads to a step-down, and must not grow with the latency that this causes.
-  const auto timeout = options_.election_timeout_min *
-                       (has_avoidable_backlog() ? backoff_.election_scale() : backoff_.replication_scale());
+  if (to == self_ || !active_configuration().is_voter(to))
+    return reject(fmt::format("cannot transfer leadership to {}: not another voter", to_string(to)));
+  if (find_progress(to)->is_unreachable(now_, response_timeout()))
+    return reject(fmt::format("cannot transfer leadership to {}: unreachable", to_string(to)));
   // A repeated request does not extend the deadline: writes wait for one election timeout at most.
+  const auto timeout = advisor_.transfer_timeout(*this, now_);
   const auto deadline = state->transfer ? state->transfer->deadline : now_ + timeout;
-  state->transfer = raft::pending_transfer{in.to, deadline};
+  state->transfer = raft::pending_transfer{.transferee = to, .deadline = deadline};
   state->lease_revoked = true;
   end_lease();
 }

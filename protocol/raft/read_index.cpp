@@ -57,7 +57,10 @@ instant core::lease_until() const {
 /// The lease that needs no `renew_lease`. It starts when the acknowledged messages were sent. Each follower's
 /// stickiness period starts later, on receipt, and so outlasts the lease. Any majority includes one of those
 /// followers or this leader, so nobody else is elected meanwhile, provided that the clocks advance at nearly
-/// the same rate. Drill: thesis-6-4-1-lease.
+/// the same rate. Drills: thesis-6-4-1-lease and pitfall-21-late-acknowledgement.
+///
+/// The exception is a leadership transfer, whose vote requests override stickiness. The leader therefore
+/// gives up its lease for the rest of the term when it begins one. Drill: thesis-6-4-1-transfer-ends-lease.
 instant core::standing_lease_until() const {
   const auto* state = as_leader();
   constexpr instant expired{duration::min() / 2};
@@ -130,7 +133,7 @@ void core::request_confirmations(std::size_t max_recipients) {
     if (active_configuration().is_voter(peer.id) && peer.confirmed_sequence < round.sequence)
       recipients.push_back(&peer);
   std::ranges::sort(recipients, std::greater{}, [this](const progress* peer) {
-    return std::tuple{!connections_.closed.contains(peer->id), peer->state != progress_state::snapshot,
+    return std::tuple{!disconnected_.contains(peer->id), peer->state != progress_state::snapshot,
                       peer->confirmed_sequence, peer->id};
   });
   recipients.resize(std::min(recipients.size(), max_recipients));
