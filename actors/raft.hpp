@@ -63,6 +63,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   void step(raft::input input);
   wall_time log_time(instant at) const;
   void apply_effects(raft::effects& output);
+  void announce_role(const raft::effects& output);
   void batch_proposals(propose& proposal);
   void flush_outcomes();
   void deliver_commits();
@@ -98,8 +99,9 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   std::uint64_t rejected_inputs_ = 0;
   std::vector<replica_id> desired_members_; ///< sorted; empty: no change requested
 
-  std::optional<raft_view> last_traced_; ///< baseline for the next trace delta
-  log_index desired_since_;              ///< the commit index when `desired_members_` was set
+  std::optional<raft_view> last_traced_;           ///< baseline for the next trace delta
+  std::vector<raft::decision> untraced_decisions_; ///< of the message that is being recorded
+  log_index desired_since_;                        ///< the commit index when `desired_members_` was set
 };
 
 } // namespace troupe::actors

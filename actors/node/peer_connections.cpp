@@ -385,6 +385,14 @@ void peer_connections::on_read(connection& source, std::vector<frames::frame> re
 
 void peer_connections::on_closed(connection& source, const std::string& violation) {
   if (auto* const to = find(&peer::outbound, source)) {
+    // It keeps only one connection from this node, which dials both addresses.
+    const auto namesake = std::ranges::find_if(peers_, [to](const peer& other) {
+      return &other != to && other.endpoint.name == to->endpoint.name && other.inbound;
+    });
+    if (namesake != peers_.end() && !to->inbound && violation.empty())
+      return fail(*to, fmt::format("a node of that name gives its address as {}. Every initial_cluster must "
+                                   "spell a node's address in the same way",
+                                   printable(namesake->endpoint.address)));
     const auto* const usual =
         to->state == outbound_state::open
             ? "the connection has closed"

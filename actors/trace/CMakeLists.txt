@@ -1,6 +1,6 @@
 # Records traces. No CAF, socket, clock or thread.
 troupe_library(troupe_trace_recorder INSTALL
-  SOURCES content.cpp recorder.cpp
+  SOURCES content.cpp decisions.cpp recorder.cpp
   PUBLIC troupe_json_writer
   PRIVATE troupe_xxhash)
 

@@ -1,5 +1,7 @@
 #include "actors/trace/content.hpp"
 
+#include "actors/trace/decisions.hpp"
+
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
@@ -124,6 +126,48 @@ void unpacker::print_text(json_writer& writer) {
     write_text(writer, text);
   else
     writer.string(escape_bytes(text));
+}
+
+void pack_decisions(packer& out, const std::vector<raft::decision>& decisions) {
+  out.count(decisions.size());
+  for (const auto& made : decisions)
+    out.raw(made);
+}
+
+namespace {
+
+void print_decision(const raft::decision& made, json_writer& writer) {
+  const auto replica = [&](std::string_view name, replica_id id) {
+    if (id != no_replica)
+      writer.member(name, to_string(id));
+  };
+  const auto number = [&](std::string_view name, std::uint64_t value) {
+    if (value != 0)
+      writer.member(name, value);
+  };
+  writer.member("act", name_of(made.what));
+  replica("peer", made.peer);
+  writer.member("because", name_of(made.why.kind));
+  replica("other", made.why.other);
+  number("count", made.why.count);
+  number("term", made.why.term.value);
+  number("own_term", made.why.own_term.value);
+  number("index", made.why.index.value);
+  number("own_index", made.why.own_index.value);
+  number("time", static_cast<std::uint64_t>(made.why.time.count()));
+}
+
+} // namespace
+
+void print_decisions(unpacker& in, json_writer& writer) {
+  auto remaining = in.count();
+  if (remaining == 0)
+    return;
+  writer.key("decisions");
+  writer.start_array();
+  for (; remaining > 0; --remaining)
+    writer.object([&] { print_decision(in.raw<raft::decision>(), writer); });
+  writer.end_array();
 }
 
 } // namespace troupe::trace

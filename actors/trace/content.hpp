@@ -8,6 +8,7 @@
 #include "protocol/added_field.hpp"
 #include "protocol/client_messages.hpp"
 #include "protocol/encoding.hpp"
+#include "protocol/raft/decision.hpp"
 #include "protocol/types.hpp"
 
 #include <cstring>
@@ -315,5 +316,9 @@ void print_changes(unpacker& in, json_writer& writer) {
   });
   writer.end_object();
 }
+
+void pack_decisions(packer& out, const std::vector<raft::decision>& decisions);
+/// Prints the output of `pack_decisions` as the member `decisions`, unless there are none.
+void print_decisions(unpacker& in, json_writer& writer);
 
 } // namespace troupe::trace

@@ -112,6 +112,35 @@ std::int64_t time_of(const json_value& object, const char* name) {
   return time_ns;
 }
 
+replica_id replica_of(const json_value& object, const char* name) {
+  return parse_replica_id(text_of(object, name)).value_or(no_replica);
+}
+
+/// Skips the decisions that only a later version knows.
+std::vector<raft::decision> read_decisions(const json_value& list) {
+  if (!list.IsArray() ||
+      !std::all_of(list.Begin(), list.End(), [](const auto& item) { return item.IsObject(); }))
+    throw read_error("decisions must be a list of objects");
+  std::vector<raft::decision> decisions;
+  for (const auto& item : list.GetArray()) {
+    const auto what = parse_act(text_of(item, "act"));
+    const auto kind = parse_reason(text_of(item, "because"));
+    if (!what || !kind)
+      continue;
+    decisions.push_back({.what = *what,
+                         .peer = replica_of(item, "peer"),
+                         .why = {.kind = *kind,
+                                 .other = replica_of(item, "other"),
+                                 .count = static_cast<std::uint32_t>(number_of(item, "count")),
+                                 .term = {number_of(item, "term")},
+                                 .own_term = {number_of(item, "own_term")},
+                                 .index = {number_of(item, "index")},
+                                 .own_index = {number_of(item, "own_index")},
+                                 .time = duration(item.HasMember("time") ? time_of(item, "time") : 0)}});
+  }
+  return decisions;
+}
+
 trace_record to_record(const json_value& document) {
   trace_record record;
   record.event = text_of(document, "event");
@@ -138,6 +167,8 @@ trace_record to_record(const json_value& document) {
     record.end = time_of(document, "end");
     if (const auto found = document.FindMember("raft"); found != document.MemberEnd())
       record.raft = print_json(found->value);
+    if (const auto found = document.FindMember("decisions"); found != document.MemberEnd())
+      record.decisions = read_decisions(found->value);
   } else {
     record.kind = record.event == "network" ? event_kind::network : event_kind::note;
     record.sent = record.begin = record.end = time_of(document, "at");
@@ -231,6 +262,13 @@ value parse(const std::string& text) {
   rapidjson::Document document;
   document.Parse<parse_flags>(text.data(), text.size());
   return document.HasParseError() ? value{} : convert(document);
+}
+
+std::vector<std::string> describe_decisions(const trace_record& record, const replica_namer& name) {
+  std::vector<std::string> sentences;
+  for (const auto& made : record.decisions)
+    sentences.push_back(describe(made, parse_replica_id(record.replica).value_or(no_replica), name));
+  return sentences;
 }
 
 trace_record read_line(std::string_view line) {

@@ -1,6 +1,7 @@
 #pragma once
 // Reads trace files (docs/internals/trace_format.md) and merges the files of one run into a timeline.
 
+#include "actors/trace/decisions.hpp"
 #include "protocol/command.hpp"
 #include <cstdint>
 #include <span>
@@ -64,6 +65,8 @@ struct trace_record {
   std::string raft;        ///< changed fields of the Raft state, as JSON; empty if none
   std::size_t line = 0;    ///< 0 if the timeline has derived the record
   std::size_t file = 0;
+  /// What the Raft core has decided. Empty in a trace of a program that did not record that yet.
+  std::vector<raft::decision> decisions = {};
 
   /// Whether `replica` has no known role from here on: it has crashed or exited, or its trace ends.
   bool ends_role() const { return event == "crash" || event == "exit" || event == "unknown"; }
@@ -71,6 +74,9 @@ struct trace_record {
 
 /// Parses `trace_record::content` or `trace_record::raft`. Returns an empty value for invalid JSON.
 value parse(const std::string& json);
+
+/// Returns a sentence for each of the record's decisions.
+std::vector<std::string> describe_decisions(const trace_record& record, const replica_namer& name = nullptr);
 
 /// The client requests in a message to the router, each with `id` and `command`. A server's requests also
 /// have `database` and `operation`.

@@ -24,6 +24,9 @@ std::string describe(const trace::trace_record& record);
 /// Truncates UTF-8 text to `max_bytes` and appends an ellipsis if it was longer.
 std::string ellipsize(std::string text, std::size_t max_bytes);
 
+/// Returns a line for each of the record's decisions. Each begins with a newline and `indent` spaces.
+std::string format_decisions(const trace::trace_record& record, std::size_t indent);
+
 /// Prints which id belongs to which member, if the trace has names.
 void print_member_names(const trace::timeline& timeline);
 

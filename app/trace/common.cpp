@@ -80,6 +80,13 @@ std::string ellipsize(std::string text, std::size_t max_bytes) {
   return text.substr(0, at) + "...";
 }
 
+std::string format_decisions(const trace::trace_record& record, std::size_t indent) {
+  std::string lines;
+  for (const auto& sentence : trace::describe_decisions(record))
+    lines += fmt::format("\n{:{}}{}", "", indent, sentence);
+  return lines;
+}
+
 void print_member_names(const trace::timeline& timeline) {
   std::map<std::string_view, std::string_view> names;
   for (const auto& record : timeline.records())

@@ -38,9 +38,11 @@ struct explain_options {
 };
 
 std::string format_step(const trace::timeline& timeline, const trace_record& record, std::int64_t since) {
-  return fmt::format("{} +{:<10} #{:<6} {:<14} {}", format_seconds(record.begin - timeline.start_time()),
+  constexpr std::size_t decision_indent = 23; // below the event's id
+  return fmt::format("{} +{:<10} #{:<6} {:<14} {}{}", format_seconds(record.begin - timeline.start_time()),
                      format_duration(record.begin - since), record.id, location_of(record),
-                     ellipsize(describe(record), max_description_bytes));
+                     ellipsize(describe(record), max_description_bytes),
+                     format_decisions(record, decision_indent));
 }
 
 /// Omits causes earlier than `since`.
@@ -214,7 +216,31 @@ void print_reply_paths(const trace::timeline& timeline, const std::vector<const 
         path.push_back(arrival);
       }
       print_path(timeline, path, (*sent)->begin);
+      if (path.front()->begin > (*sent)->begin)
+        fmt::print("  before that, the request had waited for {}\n",
+                   format_duration(path.front()->begin - (*sent)->begin));
+      if ((*sent)->type == "submitted" && (*sent)->replica != record->replica && !arrival)
+        fmt::print("  the files do not show that this reply has reached {}\n", (*sent)->replica);
     }
+}
+
+/// Prints the campaigns and step-downs up to the request's last reply, which are the usual reason for a
+/// delay.
+void print_leadership_changes(const trace::timeline& timeline,
+                              const std::vector<const trace_record*>& related) {
+  constexpr std::size_t max_lines = 12;
+  const auto reply = std::find_if(related.rbegin(), related.rend(),
+                                  [](const auto* record) { return !trace::replies_in(*record).empty(); });
+  const auto* const last = reply == related.rend() ? related.back() : *reply;
+  std::size_t count = 0;
+  for (const auto* record = related.front(); record <= last; ++record)
+    for (const auto& made : record->decisions)
+      if (trace::changes_leadership(made.what) && ++count <= max_lines)
+        fmt::print("{}  {} #{:<6} {}\n", count == 1 ? "meanwhile:\n" : "",
+                   format_seconds(record->begin - timeline.start_time()), record->id,
+                   trace::describe(made, parse_replica_id(record->replica).value_or(no_replica)));
+  if (count > max_lines)
+    fmt::print("  ({} more; see show --why)\n", count - max_lines);
 }
 
 /// Whether a replica sent an `ok` reply or the simulator observed one. Maelstrom's errors are answers too.
@@ -283,6 +309,7 @@ bool explain_request(const trace::timeline& timeline, const request_id& request)
     fmt::print("the client sent it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
   fmt::print("related events:\n");
   print_records(timeline, related);
+  print_leadership_changes(timeline, related);
   for (const auto& attempt : mids)
     print_reply_paths(timeline, related, {attempt, request.client});
   if (std::none_of(related.begin(), related.end(), [](const auto* record) { return is_ok_reply(*record); }))

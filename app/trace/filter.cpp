@@ -18,6 +18,11 @@ bool mentions_any(const trace::value& node, std::string_view name, const std::ve
 
 } // namespace
 
+bool is_routine(const raft::decision& made) {
+  return made.what == raft::act::stores_entries || made.what == raft::act::commits ||
+         made.why.kind == raft::because::leadership_unconfirmed;
+}
+
 bool mentions(const trace::value& node, std::string_view name, const std::string& wanted) {
   return std::any_of(node.members.begin(), node.members.end(),
                      [&](const auto& member) {
@@ -49,6 +54,13 @@ bool carries_command(const trace::value& node, const std::vector<std::string>& n
   return (!command.empty() && contains(names, command.front().text)) ||
          std::ranges::any_of(node.members, is_carrier, &trace::member::val) ||
          std::ranges::any_of(node.items, is_carrier);
+}
+
+bool has_decision(const trace::trace_record& record, const std::vector<std::string>& names) {
+  return std::ranges::any_of(record.decisions, [&](const raft::decision& made) {
+    return contains(names, std::string(trace::name_of(made.what))) ||
+           contains(names, std::string(trace::name_of(made.why.kind)));
+  });
 }
 
 std::string request_key(const trace::value& id) { return id["client"].text + ' ' + id["MID"].text; }
@@ -102,7 +114,9 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
     return false;
   if (changes && record.kind != event_kind::note && (record.raft.empty() || only_extends_lease(record)))
     return false;
-  if (changes && record.event == "output")
+  if (why && record.kind != event_kind::note && std::ranges::all_of(record.decisions, is_routine))
+    return false;
+  if ((changes || why) && record.event == "output")
     return false;
   const bool on_network = record.kind == event_kind::network;
   if (!replicas.empty() && !contains(replicas, record.replica) &&
@@ -113,9 +127,9 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
   if (types.empty() && terms.empty() && clients.empty() && mids.empty())
     return true;
   const auto content = trace::parse(record.content);
-  const bool type_matches = types.empty() ||
-                            contains(types, record.kind == event_kind::note ? record.event : record.type) ||
-                            mentions_any(content, "type", types) || carries_command(content, types);
+  const bool type_matches =
+      types.empty() || contains(types, record.kind == event_kind::note ? record.event : record.type) ||
+      mentions_any(content, "type", types) || carries_command(content, types) || has_decision(record, types);
   if (on_network)
     return type_matches && mentions_any(content, "term", terms) &&
            (mids.empty() || contains(mids, record.mid)) &&

@@ -23,6 +23,7 @@ class filter {
   std::optional<double> from_s; ///< seconds since the start of the run
   std::optional<double> to_s;
   bool changes = false; ///< only Raft state changes and notes
+  bool why = false;     ///< only notes, and decisions that `is_routine` does not accept
 
   /// Call in record order: replies contain no keys, so they are matched through earlier requests.
   /// @param start_time  start of the run, in ns
@@ -36,6 +37,9 @@ class filter {
   std::set<std::string> matched_requests_; ///< clients and MIDs of the requests for `keys`
   std::set<std::string> matched_values_;   ///< the values that they write
 };
+
+/// Whether a healthy cluster decides this for most requests.
+bool is_routine(const raft::decision& made);
 
 /// Whether a member with this name and value exists at any depth.
 bool mentions(const trace::value& node, std::string_view name, const std::string& wanted);

@@ -40,7 +40,9 @@ std::vector<completed_request> completed_requests(const trace::timeline& timelin
     if (record.kind == event_kind::network && !record.mid.empty())
       requests.emplace(request_key(record.from, record.mid),
                        &record); // also adds replies, which are never looked up
-    for (const auto& request : trace::requests_in(record))
+    // A node's request can wait for a leader before any router sees it.
+    for (const auto& request :
+         record.type == "submitted" ? trace::parse(record.content)["list"].items : trace::requests_in(record))
       requests.emplace(request_key(request["id"]["client"].text, request["id"]["MID"].text), &record);
     for (const auto& reply : trace::replies_in(record)) {
       const auto request = request_key(reply["id"]["client"].text, reply["id"]["MID"].text);

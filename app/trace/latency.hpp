@@ -19,7 +19,8 @@ std::map<std::string, std::int64_t> time_by_stage(const std::vector<const trace:
 
 /// A request and its first `ok` reply.
 struct completed_request {
-  const trace::trace_record* request; ///< the client's send, or the first receipt by a replica
+  const trace::trace_record*
+      request; ///< the client's send, a node's `submitted`, or the first receipt by a replica
   const trace::trace_record* reply;
 };
 std::vector<completed_request> completed_requests(const trace::timeline& timeline);

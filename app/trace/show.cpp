@@ -59,10 +59,16 @@ class printer {
   bool print(const trace::trace_record& record) {
     if (!filter_.matches(record, start_time_))
       return false;
-    auto line = fmt::format("{} #{:<6} {:<14} {}", format_seconds(record.begin - start_time_), record.id,
-                            location_of(record), describe(record));
+    const auto prefix = fmt::format("{} #{:<6} ", format_seconds(record.begin - start_time_), record.id);
+    if (options_.filter.why && record.kind != trace::event_kind::note) {
+      for (const auto& sentence : trace::describe_decisions(record))
+        fmt::print("{}{}\n", prefix, sentence);
+      return true;
+    }
+    auto line = fmt::format("{}{:<14} {}", prefix, location_of(record), describe(record));
     if (!options_.no_truncate)
       line = ellipsize(std::move(line), max_line_bytes);
+    line += format_decisions(record, prefix.size());
     if (color_)
       fmt::print("{}\n", fmt::styled(line, style_of(record)));
     else
@@ -135,8 +141,9 @@ exit_status show(const show_options& options) {
     return follow(options);
   const auto timeline = options.input.read();
   for (const auto& file : timeline.files())
-    fmt::print("{}: {} {}, seed {}, replay: {}\n", file.path, file.mode,
-               file.scenario.empty() ? file.replica : file.scenario, file.seed, file.command);
+    fmt::print("{}: {} {}{}\n", file.path, file.mode, file.scenario.empty() ? file.replica : file.scenario,
+               file.command.empty() ? "" : fmt::format(", seed {}, replay: {}", file.seed, file.command));
+  print_member_names(timeline);
   printer out(options, timeline.start_time());
   bool any_matched = false;
   for (const auto& record : timeline.records())
@@ -164,8 +171,9 @@ void add_show(CLI::App& app, exit_status& status) {
       ->add_option("--actor", options->filter.actors,
                    "Filter by actor: network, peer_network, router, raft, log_store or net")
       ->check(CLI::IsMember({"network", "peer_network", "router", "raft", "log_store", "net"}));
-  command->add_option("--type", options->filter.types,
-                      "Filter by message type, including wrapped messages, by command name, or by `output`");
+  command->add_option(
+      "--type", options->filter.types,
+      "Filter by message type, including wrapped messages, by command name, by decision, or by `output`");
   command->add_option("--term", options->filter.terms, "Filter by Raft term")->check(app::uint64_validator());
   command->add_option("--key", options->filter.keys, "Show only requests for these keys, and their replies");
   command->add_option("--client", options->filter.clients, "Filter by client id");
@@ -176,6 +184,8 @@ void add_show(CLI::App& app, exit_status& status) {
       ->check(app::seconds_validator(-app::max_run_seconds, app::max_run_seconds));
   command->add_flag("--changes", options->filter.changes,
                     "Show only crashes, starts, pauses and Raft state changes other than lease extensions");
+  command->add_flag("--why", options->filter.why,
+                    "Show only faults and Raft's decisions, without those for every request");
   command->add_flag("--whole", options->no_truncate, "Do not truncate long lines");
   command->add_flag("--follow", options->follow, "Keep printing as the file grows");
   for (auto* option : command->get_options())

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <utility>
 
 namespace troupe::trace_app {
 
@@ -38,6 +39,9 @@ struct leader_period {
   std::int64_t to = 0;
   std::string leader;
   std::uint64_t term = 0;
+  /// These two are empty if the trace does not say.
+  std::string campaigned_because = {};
+  std::string ended_because = {};
 };
 
 struct trace_stats {
@@ -70,6 +74,43 @@ void track_leadership(trace_stats& stats, const trace::trace_record& record,
   if (role == "leader") {
     open_periods[record.replica] = stats.leader_periods.size();
     stats.leader_periods.push_back({record.begin, 0, record.replica, term});
+  }
+}
+
+/// Adds to each period why its leader began to campaign, and why it has stopped leading.
+void add_reasons(std::vector<leader_period>& periods, const trace::timeline& timeline) {
+  std::map<std::string, std::string> campaigns; // by replica: the reason for the first of its attempts
+  const auto end_period = [&](const trace::trace_record& record, const std::string& reason) {
+    for (auto& period : periods)
+      if (period.leader == record.replica && period.to == record.begin && period.ended_because.empty())
+        period.ended_because = reason;
+    campaigns.erase(record.replica);
+  };
+  for (const auto& record : timeline.records()) {
+    if (record.ends_role())
+      end_period(record, record.event == "crash"  ? "it crashed"
+                         : record.event == "exit" ? "it exited"
+                                                  : "its trace ends, as after a kill");
+    for (const auto& made : record.decisions) {
+      if (made.what == raft::act::follows)
+        campaigns.erase(record.replica);
+      if (!trace::changes_leadership(made.what))
+        continue;
+      auto reason = trace::describe_reason(made, parse_replica_id(record.replica).value_or(no_replica));
+      if (made.what == raft::act::steps_down) {
+        end_period(record, reason);
+      } else if (made.what != raft::act::becomes_leader) {
+        campaigns.try_emplace(record.replica, std::move(reason));
+      } else if (const auto won = std::ranges::find_if(periods,
+                                                       [&](const auto& period) {
+                                                         return period.leader == record.replica &&
+                                                                period.from == record.begin &&
+                                                                period.term == made.why.own_term.value;
+                                                       });
+                 won != periods.end()) {
+        won->campaigned_because = campaigns[record.replica];
+      }
+    }
   }
 }
 
@@ -109,6 +150,7 @@ trace_stats compute_stats(const trace::timeline& timeline) {
     }
   }
   stats.elections = campaigns.size();
+  add_reasons(stats.leader_periods, timeline);
   if (stats.messages.empty())
     add_observations(stats, trace::observed_run(timeline));
   for (const auto& completed : completed_requests(timeline)) {
@@ -145,11 +187,16 @@ void print_text(trace_stats& stats) {
     print_distribution("all", stats.total);
   }
   fmt::print("elections: {}\n", stats.elections);
-  for (const auto& period : stats.leader_periods)
+  for (const auto& period : stats.leader_periods) {
     fmt::print("  term {:<4} {} is leader from {} {}\n", period.term, period.leader,
                format_seconds(period.from - stats.start_time),
                period.to == 0 ? "to the end"
                               : fmt::format("to {}", format_seconds(period.to - stats.start_time)));
+    if (!period.campaigned_because.empty())
+      fmt::print("            it campaigned because {}\n", period.campaigned_because);
+    if (!period.ended_because.empty())
+      fmt::print("            that ended because {}\n", period.ended_because);
+  }
   if (!stats.depths.empty())
     fmt::print("maximum mailbox depth:\n");
   for (const auto& [actor, count] : stats.depths)
@@ -188,6 +235,10 @@ void print_json(trace_stats& stats) {
       out.member("from", period.from - stats.start_time);
       if (period.to != 0)
         out.member("to", period.to - stats.start_time);
+      if (!period.campaigned_because.empty())
+        out.member("campaigned_because", period.campaigned_because);
+      if (!period.ended_because.empty())
+        out.member("ended_because", period.ended_because);
     });
     out.member("largest_depths", stats.depths);
   });

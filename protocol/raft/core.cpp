@@ -155,24 +155,37 @@ void core::handle(deadline_passed&) {
 // ---- terms and roles
 
 /// Steps down on a higher term (section 5.1). Returns false if `term` is stale.
-bool core::observe_term(term_number term) {
+bool core::observe_term(replica_id from, term_number term) {
   if (term > hard_state_.term)
-    become_follower(term, no_replica);
+    enter_term(from, term);
+  else if (term < hard_state_.term)
+    decide(act::disregards_message, from,
+           {.kind = because::older_term, .term = term, .own_term = hard_state_.term});
   return term == hard_state_.term;
 }
 
-void core::become_follower(term_number term, replica_id leader) {
+/// Becomes a follower in a later term, which a message of `from` has shown.
+void core::enter_term(replica_id from, term_number term) {
+  rationale why{.kind = because::newer_term, .term = term, .own_term = hard_state_.term};
+  if (const auto* const state = as_leader()) {
+    if (state->transfer && state->transfer->timeout_now_sent && state->transfer->transferee == from)
+      why = {.kind = state->transfer->cause};
+    effects_.has_abandoned_backlog = advisor_.check_backlog_when_deposed(*this, now_);
+  }
+  decide(as_leader() ? act::steps_down : act::enters_term, from, why);
+  become_follower(term);
+}
+
+void core::become_follower(term_number term) {
   require(term >= hard_state_.term, "term decreased from {} to {}", hard_state_.term.value, term.value);
   const bool was_leader = role() == role_kind::leader;
-  if (was_leader && term > hard_state_.term && advisor_.check_backlog_when_deposed(*this, now_))
-    effects_.stall = stall_kind::replication;
   if (was_leader)
     reject_reads(reject_reason::not_leader);
   // Only a new term clears the vote. A candidate or a leader that steps down within its term has voted for
   // itself, and a second vote could elect a second leader. Drill: pitfall-01-step-down-keeps-vote.
   if (term > hard_state_.term)
     hard_state_ = {.term = term, .voted_for = no_replica};
-  role_ = follower{.leader = leader};
+  role_ = follower{};
   if (was_leader)
     restart_election_timer();
 }
@@ -265,6 +278,14 @@ void core::commit_up_to(log_index index, bool should_reply) {
   commit_ = index;
   if (incoming_snapshot_ && incoming_snapshot_->header.last_index <= commit_)
     abandon_incoming_snapshot(); // appends have made it obsolete
+}
+
+/// Advances the commit index to one that `from` has reported. Another leader replies to the clients.
+void core::adopt_commit(replica_id from, log_index index) {
+  if (index <= commit_)
+    return;
+  decide(act::commits, from, {.kind = because::reported_committed, .index = index});
+  commit_up_to(index, false);
 }
 
 void core::send(replica_id to, peer_message message) {

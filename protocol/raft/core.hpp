@@ -86,6 +86,7 @@ struct lease_round {
 struct pending_transfer {
   replica_id transferee;
   instant deadline;
+  because cause; ///< `transfer_requested` or `unfit`
   bool timeout_now_sent = false;
 };
 
@@ -95,6 +96,7 @@ struct leader {
   std::unique_ptr<replication_policy> policy;
   sequence_number next_sequence{1};
   std::size_t uncommitted_bytes = 0;
+  log_index held_back; ///< the last entry whose `holds_back_commit` was reported
 
   /// A request was rejected temporarily, so `backpressure_released` must be signalled later.
   bool backpressure_active = false;
@@ -186,13 +188,19 @@ class core {
   void handle(reconfigure& in);
   void handle(compact& in);
   void restore_log(stored_state& recovered);
-  bool observe_term(term_number term);
-  void become_follower(term_number term, replica_id leader);
+  bool observe_term(replica_id from, term_number term);
+  void enter_term(replica_id from, term_number term);
+  void become_follower(term_number term);
   void restart_election_timer(int scale = 1);
   void send(replica_id to, peer_message message);
   void send_after_persist(replica_id to, peer_message message);
   void reject(std::string reason) { effects_.input_error = std::move(reason); }
+  void decide(act what, replica_id peer, const rationale& why) {
+    effects_.decisions.push_back({what, peer, why});
+  }
+  void decide(act what, const rationale& why) { decide(what, no_replica, why); }
   void commit_up_to(log_index index, bool should_reply);
+  void adopt_commit(replica_id from, log_index index);
   /// @param bytes  see log::append
   void append_to_log(entry_ptr entry, std::size_t bytes = 0);
   void append_new(payload data, std::size_t bytes = 0, std::optional<wall_time> timestamp = std::nullopt);
@@ -207,16 +215,21 @@ class core {
   void on_message(replica_id from, pre_vote_reply& message);
   void on_message(replica_id from, vote_request& message);
   void on_message(replica_id from, vote_reply& message);
-  bool sticks_to_leader() const;
+  std::optional<rationale> stickiness() const;
+  std::optional<rationale> objection_to_log(log_index last_index, term_number last_term) const;
+  std::optional<rationale> objection_to(const pre_vote_request& request) const;
+  std::optional<rationale> objection_to(replica_id from, const vote_request& request) const;
+  rationale reason_to_campaign() const;
   bool can_self_elect() const;
   replica_id recent_leader() const;
   void start_pre_vote();
-  void start_election(bool is_transfer);
+  void start_election(bool is_transfer, rationale why);
   void await_election_result(bool is_new_vote);
   void send_to_pending_voters(vote_tracker& votes, const peer_message& message);
   void request_pre_votes();
   void request_votes();
-  bool is_quorum(const std::set<replica_id>& granted) const;
+  std::uint32_t count_voters(const std::set<replica_id>& granted) const;
+  bool is_quorum(const std::set<replica_id>& granted) const { return count_voters(granted) >= quorum(); }
   void become_leader();
 
   // failover.cpp
@@ -231,7 +244,8 @@ class core {
   bool accept_leader(replica_id from, term_number term, sequence_number sequence);
   void reject_stale_leader(replica_id to, term_number sender_term);
   bool skip_compacted(append_request& message) const;
-  bool store_entries(append_request& message);
+  bool store_entries(replica_id from, append_request& message);
+  void refuse_append(replica_id from, const append_request& message);
 
   // leader.cpp
   void on_message(replica_id from, append_accepted& message);
@@ -240,10 +254,10 @@ class core {
   progress* find_progress(replica_id id);
   leader_view view() const;
   void leader_step();
-  void step_down();
+  void step_down(const rationale& why);
   void maybe_append_timestamp();
   void advance_commit();
-  void learn_commit(log_index index);
+  void learn_commit(replica_id from, log_index index);
   void release_uncommitted_bytes(log_index up_to);
   void replicate();
   void send_up_to(progress& peer, log_index last);
@@ -298,7 +312,7 @@ class core {
 
   // membership.cpp
   void on_message(replica_id from, timeout_now& message);
-  void begin_transfer(replica_id to);
+  void begin_transfer(replica_id to, because cause);
   void advance_leadership_transfer();
 
   replica_id self_;

@@ -6,15 +6,55 @@
 
 namespace troupe::raft {
 
+// ---- objections to a candidate. Each function returns nullopt if it has none.
+
 /// Leader stickiness: a replica with recent leader contact grants no votes. Otherwise a replica returning
 /// from a partition could depose the leader, and a new leader could accept writes while the old one still
-/// serves reads from its lease. Drills: thesis-4-2-3-disruptive-replica and thesis-6-4-1-lease.
-bool core::sticks_to_leader() const {
+/// serves reads from its lease. Drills: thesis-4-2-3-disruptive-replica and
+/// thesis-4-2-3-higher-term-vote-request.
+std::optional<rationale> core::stickiness() const {
   if (now_ < promised_until_)
-    return true;
+    return rationale{.kind = because::lease_promised, .time = promised_until_ - now_};
+  if (role() == role_kind::leader)
+    return rationale{.kind = because::is_leader};
+  if (is_leader_lost_)
+    return std::nullopt;
   if (const auto* state = std::get_if<follower>(&role_); state && now_ < state->receiving_until)
-    return !is_leader_lost_;
-  return role() == role_kind::leader || (now_ < sticks_until_ && !is_leader_lost_);
+    return rationale{.kind = because::leader_is_sending};
+  if (now_ >= sticks_until_)
+    return std::nullopt;
+  const bool has_had_leader = latest_leader_message_ != message_id{};
+  return rationale{.kind = has_had_leader ? because::recent_leader : because::recent_restart,
+                   .time = now_ - last_leader_contact()};
+}
+
+/// The election restriction (section 5.4.1).
+std::optional<rationale> core::objection_to_log(log_index last_index, term_number last_term) const {
+  if (log_.is_up_to_date(last_index, last_term))
+    return std::nullopt;
+  if (last_term != log_.last_term())
+    return rationale{.kind = because::older_last_term, .term = last_term, .own_term = log_.last_term()};
+  return rationale{
+      .kind = because::shorter_log, .term = last_term, .index = last_index, .own_index = log_.last_index()};
+}
+
+std::optional<rationale> core::objection_to(const pre_vote_request& request) const {
+  if (request.term <= hard_state_.term)
+    return rationale{.kind = because::term_begun, .term = request.term, .own_term = hard_state_.term};
+  if (auto sticks = stickiness())
+    return sticks;
+  return objection_to_log(request.last_index, request.last_term);
+}
+
+/// A repeated request from the same candidate is granted again, since the first reply may have been lost.
+std::optional<rationale> core::objection_to(replica_id from, const vote_request& request) const {
+  const auto [term, voted_for] = hard_state_;
+  require(request.term == term, "a vote in term {} is considered in term {}", request.term.value, term.value);
+  if (voted_for != no_replica && voted_for != from)
+    return rationale{.kind = because::already_voted, .other = voted_for, .own_term = term};
+  if (known_leader() != no_replica)
+    return rationale{.kind = because::term_has_leader, .other = known_leader(), .own_term = term};
+  return objection_to_log(request.last_index, request.last_term);
 }
 
 // ---- pre-vote
@@ -26,6 +66,7 @@ void core::start_pre_vote() {
     election_deadline_ = promised_until_;
     return;
   }
+  const auto why = reason_to_campaign();
   // Only the first attempt retransmits, to limit the traffic from a replica that stays partitioned.
   const bool is_first_attempt = role() != role_kind::pre_candidate;
   const auto retry_interval = is_leader_lost_ ? options_.failover_stagger : options_.election_timeout_min / 5;
@@ -33,10 +74,24 @@ void core::start_pre_vote() {
                         .is_retry = !is_first_attempt};
   restart_election_timer();
   if (is_quorum({self_}))
-    return start_election(false);
+    return start_election(false, {.kind = because::sole_voter});
+  decide(act::asks_for_pre_votes, why);
   request_pre_votes();
   if (!is_first_attempt)
     std::get<pre_candidate>(role_).votes.retry_at = never;
+}
+
+/// What the election timer has been waiting for.
+rationale core::reason_to_campaign() const {
+  if (role() == role_kind::pre_candidate)
+    return {.kind = because::pre_vote_failed};
+  if (role() == role_kind::candidate)
+    return {.kind = because::election_failed, .own_term = hard_state_.term};
+  if (known_leader() == no_replica)
+    return {.kind = because::no_leader};
+  if (is_leader_lost_)
+    return {.kind = because::connection_closed, .other = known_leader()};
+  return {.kind = because::leader_silent, .other = known_leader(), .time = now_ - last_leader_contact()};
 }
 
 /// The requests wait for pending writes. Otherwise a replica with a stalled disk would keep starting new
@@ -61,16 +116,20 @@ void core::send_to_pending_voters(vote_tracker& votes, const peer_message& messa
 
 void core::on_message(replica_id from, pre_vote_request& message) {
   // The follower has missed heartbeats. An append restores contact, and carries the term as well.
-  if (auto* peer = find_progress(from); peer && message.term <= hard_state_.term + 1)
+  if (auto* peer = find_progress(from); peer && message.term <= hard_state_.term + 1) {
+    decide(act::ignores_pre_vote, from, {.kind = because::is_leader});
     return send_append(*peer);
+  }
+  const auto objection = objection_to(message);
   // Include the current term, or a pre-candidate with a stale term would retry forever.
-  const bool granted = message.term > hard_state_.term && !sticks_to_leader() &&
-                       log_.is_up_to_date(message.last_index, message.last_term);
-  send(from,
-       pre_vote_reply{
-           .term = hard_state_.term, .campaign = message.term, .granted = granted, .lead = recent_leader()});
-  if (granted)
-    yield_to_pre_candidate(from, message);
+  send(from, pre_vote_reply{.term = hard_state_.term,
+                            .campaign = message.term,
+                            .granted = !objection,
+                            .lead = recent_leader()});
+  if (objection)
+    return decide(act::refuses_pre_vote, from, *objection);
+  decide(act::grants_pre_vote, from, {.kind = because::could_win});
+  yield_to_pre_candidate(from, message);
 }
 
 /// The leader, if there was contact within a heartbeat interval. After a longer gap it may have crashed.
@@ -82,7 +141,7 @@ replica_id core::recent_leader() const {
 
 void core::on_message(replica_id from, pre_vote_reply& message) {
   if (message.term > hard_state_.term)
-    return become_follower(message.term, no_replica);
+    return enter_term(from, message.term);
   auto* pre_vote = std::get_if<pre_candidate>(&role_);
   if (!pre_vote || message.campaign != hard_state_.term + 1)
     return;
@@ -97,15 +156,18 @@ void core::on_message(replica_id from, pre_vote_reply& message) {
     return;
   pre_vote->votes.granted.insert(from);
   if (is_quorum(pre_vote->votes.granted) && may_campaign())
-    start_election(false);
+    start_election(false,
+                   {.kind = because::pre_vote_majority, .count = count_voters(pre_vote->votes.granted)});
 }
 
 // ---- vote
 
 /// Begins a new term, and votes for itself (section 5.2).
-void core::start_election(bool is_transfer) {
+void core::start_election(bool is_transfer, rationale why) {
   require_role(is_transfer ? role_kind::follower : role_kind::pre_candidate, "starts an election");
   hard_state_ = {.term = hard_state_.term + 1, .voted_for = self_};
+  why.own_term = hard_state_.term;
+  decide(act::begins_election, why);
   role_ = candidate{.votes = {.granted = {self_}, .retry_interval = options_.election_timeout_min / 20},
                     .is_transfer = is_transfer};
   await_election_result(true);
@@ -138,37 +200,40 @@ void core::request_votes() {
 ///
 /// A term has at most one leader, because the shared voter has voted for only one of them (section 5.2). That
 /// must hold across a crash, so the reply waits until the vote is durable. Drills:
-/// pitfall-02-restart-keeps-vote and pitfall-02-forgotten-vote.
+/// pitfall-02-restart-keeps-vote and pitfall-16-persist-before-sending.
 ///
 /// A leader has every committed entry (section 5.4.3). One of its voters has that entry, and accepts only a
 /// log that is at least as up to date as its own. If both logs end in the same term, the candidate's contains
 /// the voter's. If it ends in a later term, it comes from a leader that had the entry by this same argument.
 /// Drills: section-5-4-1-election-restriction and section-5-4-3-leader-completeness.
 void core::on_message(replica_id from, vote_request& message) {
-  if (message.term < hard_state_.term)
+  if (message.term < hard_state_.term) {
+    decide(act::refuses_vote, from,
+           {.kind = because::older_term, .term = message.term, .own_term = hard_state_.term});
     return send_after_persist(from,
                               vote_reply{.term = hard_state_.term, .granted = false, .commit = commit_});
+  }
   // Stickiness applies even after this replica has seen a higher term: the leader's lease depends on it.
-  if (!message.transfer && sticks_to_leader())
-    return;
-  observe_term(message.term);
-  // Grant a repeated request from the same candidate, since the first response may have been lost.
-  const bool can_vote = hard_state_.voted_for == no_replica || hard_state_.voted_for == from;
-  const bool granted =
-      can_vote && known_leader() == no_replica && log_.is_up_to_date(message.last_index, message.last_term);
-  if (granted) {
+  if (const auto sticks = stickiness(); sticks && !message.transfer)
+    return decide(act::ignores_vote_request, from, *sticks);
+  observe_term(from, message.term);
+  const auto objection = objection_to(from, message);
+  if (objection) {
+    decide(act::refuses_vote, from, *objection);
+  } else {
+    decide(act::grants_vote, from, {.kind = because::first_eligible, .own_term = hard_state_.term});
     await_election_result(hard_state_.voted_for == no_replica);
     hard_state_.voted_for = from;
     role_ = follower{};
   }
-  send_after_persist(from, vote_reply{.term = hard_state_.term, .granted = granted, .commit = commit_});
+  send_after_persist(from, vote_reply{.term = hard_state_.term, .granted = !objection, .commit = commit_});
 }
 
 void core::on_message(replica_id from, vote_reply& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return;
   if (role() == role_kind::leader) // a late vote may still report a higher commit index
-    return learn_commit(message.commit);
+    return learn_commit(from, message.commit);
   auto* election = std::get_if<candidate>(&role_);
   if (!election)
     return;
@@ -182,33 +247,35 @@ void core::on_message(replica_id from, vote_reply& message) {
     become_leader();
 }
 
-bool core::is_quorum(const std::set<replica_id>& granted) const {
-  const auto& voters = active_configuration().voters;
-  const auto votes =
-      std::count_if(voters.begin(), voters.end(), [&](replica_id voter) { return granted.contains(voter); });
-  return static_cast<std::size_t>(votes) >= quorum();
+std::uint32_t core::count_voters(const std::set<replica_id>& granted) const {
+  const auto has_granted = [&](replica_id voter) { return granted.contains(voter); };
+  return static_cast<std::uint32_t>(std::ranges::count_if(active_configuration().voters, has_granted));
 }
 
 void core::become_leader() {
   require_role(role_kind::candidate, "wins an election");
   require(hard_state_.voted_for == self_, "the winner of term {} has voted for another",
           hard_state_.term.value);
+  const auto election = std::get<candidate>(role_);
   // The winner has every committed entry (section 5.4.3). An earlier leader has already replied for those up
   // to a voter's commit index.
-  const auto known_commits = std::move(std::get<candidate>(role_).known_commits);
-  log_index known_commit;
-  for (const auto& [voter, commit] : known_commits)
-    known_commit = std::max(known_commit, commit);
-  if (known_commit > log_.last_index())
-    return reject("a voter's commit index exceeds the election winner's last index");
-  commit_up_to(known_commit, false);
+  const auto& known_commits = election.known_commits;
+  const auto best_informed =
+      std::ranges::max_element(known_commits, {}, [](const auto& known) { return known.second; });
+  if (best_informed != known_commits.end()) {
+    if (best_informed->second > log_.last_index())
+      return reject("a voter's commit index exceeds the election winner's last index");
+    adopt_commit(best_informed->first, best_informed->second);
+  }
+  decide(act::becomes_leader, {.kind = is_sole_voter() ? because::sole_voter : because::vote_majority,
+                               .count = count_voters(election.votes.granted),
+                               .own_term = hard_state_.term});
 
   leader state;
   state.term_start = log_.last_index() + 1;
   state.policy = make_replication_policy(options_.replication);
-  const bool is_transfer = std::get<candidate>(role_).is_transfer;
   role_ = std::move(state);
-  advisor_.on_elected(is_transfer, now_);
+  advisor_.on_elected(election.is_transfer, now_);
   is_leader_lost_ = false;
   track_followers();
   // Inherited entries commit only with one of this term, and no client may come. Drill: pitfall-14-no-op.

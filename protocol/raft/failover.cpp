@@ -32,8 +32,10 @@ void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& reque
   if (!is_leader_lost_ || now_ >= sticks_until_ || role() == role_kind::candidate ||
       !advisor_.should_yield(*this, from, request, now_))
     return;
-  if (role() == role_kind::pre_candidate)
+  if (role() == role_kind::pre_candidate) {
+    decide(act::withdraws, from, {.kind = because::rival_campaigns});
     role_ = follower{};
+  }
   restart_election_timer();
 }
 

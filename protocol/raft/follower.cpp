@@ -8,7 +8,7 @@ namespace troupe::raft {
 /// Records contact with the leader of `term`. Returns false if the term is stale, if the term has another
 /// leader, or if the message is an old one from a leader that has already timed out.
 bool core::accept_leader(replica_id from, term_number term, sequence_number sequence) {
-  if (!observe_term(term))
+  if (!observe_term(from, term))
     return false;
   if (role() == role_kind::leader || (known_leader() != no_replica && known_leader() != from)) {
     reject("two leaders in the same term");
@@ -16,14 +16,19 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
   }
   // A duplicated or reordered message may be arbitrarily old, so it does not prove that the leader is alive.
   const message_id id{.term = term, .sequence = sequence};
-  if (id <= latest_leader_message_)
+  if (id <= latest_leader_message_) {
+    if (known_leader() != from)
+      decide(act::disregards_message, from, {.kind = because::overtaken_message});
     return known_leader() == from;
+  }
   latest_leader_message_ = id;
   advisor_.on_leader_contact();
   is_leader_lost_ = false;
   // A candidate steps down on any message from the leader of its term, even if the logs do not match.
-  if (known_leader() != from)
+  if (known_leader() != from) {
+    decide(act::follows, from, {.kind = because::leads_term, .term = term});
     role_ = follower{.leader = from};
+  }
   restart_election_timer();
   sticks_until_ = now_ + options_.election_timeout_min;
   return true;
@@ -53,31 +58,43 @@ void core::on_message(replica_id from, append_request& message) {
     return reject_stale_leader(from, message.term);
   if (!skip_compacted(message))
     return reject("append conflicts with the snapshot");
-  if (message.previous_index > log_.last_index())
-    return send_after_persist(from, append_rejected{.term = hard_state_.term,
-                                                    .sequence = message.sequence,
-                                                    .conflict_term = {},
-                                                    .conflict_index = log_.last_index() + 1});
-  const auto local_term = log_.term_at(message.previous_index);
-  if (local_term != message.previous_term) {
-    if (message.previous_index <= commit_)
-      return reject("append conflicts with a committed entry");
-    return send_after_persist(
-        from, append_rejected{.term = hard_state_.term,
-                              .sequence = message.sequence,
-                              .conflict_term = *local_term,
-                              .conflict_index = log_.first_index_of_term_at(message.previous_index)});
-  }
-  if (!store_entries(message))
+  if (log_.term_at(message.previous_index) != message.previous_term)
+    return refuse_append(from, message);
+  if (!store_entries(from, message))
     return;
   // Commit only entries that this request proved to match. Later ones may come from an earlier leader, and
   // differ from those that the commit index refers to. Drill: pitfall-11-commit-only-matched-entries.
   auto& role = std::get<follower>(role_);
   const auto last_matched = message.previous_index + message.entries.size();
   role.verified = std::max(role.verified, last_matched);
-  commit_up_to(std::min(message.commit, last_matched), false);
+  adopt_commit(from, std::min(message.commit, last_matched));
   send_after_persist(
       from, append_accepted{.term = hard_state_.term, .sequence = message.sequence, .match = last_matched});
+}
+
+/// Refuses an append whose previous entry is not in this log. The reply says where the leader should try next
+/// (the end of section 5.3).
+void core::refuse_append(replica_id from, const append_request& message) {
+  const auto index = message.previous_index;
+  append_rejected reply{.term = hard_state_.term,
+                        .sequence = message.sequence,
+                        .conflict_term = {},
+                        .conflict_index = log_.last_index() + 1};
+  if (const auto local_term = log_.term_at(index)) {
+    if (index <= commit_)
+      return reject("append conflicts with a committed entry");
+    reply.conflict_term = *local_term;
+    reply.conflict_index = log_.first_index_of_term_at(index);
+    decide(act::refuses_append, from,
+           {.kind = because::terms_differ,
+            .term = message.previous_term,
+            .own_term = *local_term,
+            .index = index});
+  } else {
+    decide(act::refuses_append, from,
+           {.kind = because::log_too_short, .index = index, .own_index = log_.last_index()});
+  }
+  send_after_persist(from, reply);
 }
 
 /// Drops the request's entries that the snapshot covers. They are committed, so they must match; returns
@@ -108,7 +125,7 @@ bool core::skip_compacted(append_request& message) const {
 /// a later leader has not reached this replica, or it would refuse the request. That later leader may well
 /// have committed the entry with other copies. Drills: pitfall-10-real-conflict and
 /// pitfall-10-committed-elsewhere.
-bool core::store_entries(append_request& message) {
+bool core::store_entries(replica_id from, append_request& message) {
   require_role(role_kind::follower, "stores a leader's entries");
   require(log_.term_at(message.previous_index) == message.previous_term,
           "entries are stored after entry {}, which does not match", message.previous_index.value);
@@ -121,17 +138,24 @@ bool core::store_entries(append_request& message) {
         reject("append conflicts with a committed entry");
         return false;
       }
+      decide(act::truncates, from,
+             {.kind = because::terms_differ,
+              .term = entry->term,
+              .own_term = *local_term,
+              .index = entry->index});
       truncate_log_after(entry->index - 1);
     }
     append_to_log(std::move(entry));
   }
+  if (!effects_.write.entries.empty())
+    decide(act::stores_entries, from, {.kind = because::log_matches, .index = log_.last_index()});
   return true;
 }
 
 /// A notice has no sequence number and may be stale, so it does not reset the election timer.
 void core::on_message(replica_id from, commit_notice& message) {
-  if (observe_term(message.term) && role() == role_kind::follower && known_leader() == from)
-    commit_up_to(std::min(message.commit, std::get<follower>(role_).verified), false);
+  if (observe_term(from, message.term) && role() == role_kind::follower && known_leader() == from)
+    adopt_commit(from, std::min(message.commit, std::get<follower>(role_).verified));
 }
 
 } // namespace troupe::raft

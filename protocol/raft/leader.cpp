@@ -4,6 +4,8 @@
 #include "protocol/invariant.hpp"
 #include "protocol/raft/core.hpp"
 
+#include <utility>
+
 namespace troupe::raft {
 
 namespace {
@@ -129,21 +131,19 @@ void core::leader_step() {
   if (advisor_.wants_latency_probe(now_) && !is_sole_voter())
     leader_state().needs_timestamp = true;
   maybe_append_timestamp();
-  if (const auto stalled = advisor_.check_stall(*this, now_)) {
-    effects_.stall = stalled;
-    return step_down();
-  }
+  if (const auto stalled = advisor_.check_stall(*this, now_))
+    return step_down({.kind = *stalled});
   if (has_lost_quorum())
-    return step_down();
+    return step_down({.kind = because::quorum_lost, .time = now_ - last_quorum_contact()});
   advance_commit();
   if (role() != role_kind::leader)
     return;
   if (advisor_.check_backlog(*this, now_)) {
-    effects_.stall = stall_kind::replication;
-    return step_down();
+    effects_.has_abandoned_backlog = true;
+    return step_down({.kind = because::backlog});
   }
   if (const auto successor = advisor_.choose_successor(*this, now_); successor != no_replica)
-    begin_transfer(successor);
+    begin_transfer(successor, because::unfit);
   advance_leadership_transfer();
   serve_reads();
   replicate();
@@ -155,9 +155,10 @@ void core::leader_step() {
 }
 
 /// Ends this leader's office within its term.
-void core::step_down() {
+void core::step_down(const rationale& why) {
   require_role(role_kind::leader, "steps down");
-  become_follower(hard_state_.term, no_replica);
+  decide(act::steps_down, why);
+  become_follower(hard_state_.term);
 }
 
 /// Commits what a quorum has stored, if that ends in an entry of this term (section 5.4.2).
@@ -171,24 +172,35 @@ void core::step_down() {
 void core::advance_commit() {
   require_role(role_kind::leader, "counts copies");
   const auto quorum_index = quorum_value<log_index>(stored_, [](const progress& peer) { return peer.match; });
-  if (quorum_index <= commit_ || log_.term_at(quorum_index) != hard_state_.term)
+  if (quorum_index <= commit_)
     return;
+  const auto term = log_.term_at(quorum_index);
+  require(term.has_value(), "a quorum has entry {}, but the leader does not", quorum_index.value);
+  if (term != hard_state_.term) {
+    if (std::exchange(leader_state().held_back, quorum_index) != quorum_index)
+      decide(act::holds_back_commit, {.kind = because::entry_of_older_term,
+                                      .term = *term,
+                                      .own_term = hard_state_.term,
+                                      .index = quorum_index});
+    return;
+  }
+  decide(act::commits, {.kind = because::stored_by_majority, .index = quorum_index});
   release_uncommitted_bytes(quorum_index);
   commit_up_to(quorum_index, true);
   leader_state().policy->on_commit(view());
   // A leader that has removed itself leads until the removal is committed (thesis 4.2.2).
   if (!is_voter() && configurations_.back().first <= commit_)
-    step_down();
+    step_down({.kind = because::removed});
 }
 
 /// Adopts a voter's commit index. This leader has those entries (section 5.4.3), and an earlier leader has
 /// replied to their clients.
-void core::learn_commit(log_index index) {
+void core::learn_commit(replica_id from, log_index index) {
   const auto inherited = std::min(index, leader_state().term_start - 1);
   if (inherited <= commit_)
     return;
   release_uncommitted_bytes(inherited);
-  commit_up_to(inherited, false);
+  adopt_commit(from, inherited);
 }
 
 void core::release_uncommitted_bytes(log_index up_to) {
@@ -309,7 +321,7 @@ void core::maybe_release_backpressure() {
 /// the leader's log only grows, so a late acknowledgement is still true. Drills:
 /// pitfall-05-stale-acknowledgement and pitfall-12-match-index-monotonicity.
 void core::on_message(replica_id from, append_accepted& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return;
   auto* peer = find_progress(from);
   if (!peer || message.sequence < peer->first_sequence)
@@ -323,7 +335,7 @@ void core::on_message(replica_id from, append_accepted& message) {
 }
 
 void core::on_message(replica_id from, append_rejected& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return;
   auto* peer = find_progress(from);
   if (!peer)
@@ -348,6 +360,7 @@ void core::backtrack_next_index(progress& peer, const append_rejected& message, 
     if (const auto last = log_.last_index_of_term(message.conflict_term))
       next = *last + 1;
   peer.become_probe(std::min(next, rejected.previous_index));
+  decide(act::backs_up, peer.id, {.kind = because::append_refused, .index = peer.next});
   send_append(peer);
 }
 

@@ -107,11 +107,12 @@ bool leadership_advisor::should_yield(const core& replica, replica_id rival, con
 
 // ---- stalls
 
-std::optional<stall_kind> leadership_advisor::check_stall(const core& leader, instant now) {
+std::optional<because> leadership_advisor::check_stall(const core& leader, instant now) {
   track_storage_stall(leader, now);
   if (now < stall_deadline(leader))
     return std::nullopt;
-  const auto stalled = now >= storage_deadline(leader) ? stall_kind::storage : stall_kind::state_machine;
+  const auto stalled =
+      now >= storage_deadline(leader) ? because::disk_stalled : because::state_machine_stalled;
   if (stalls_.is_enabled())
     stalls_.on_step_down(now);
   return stalled;

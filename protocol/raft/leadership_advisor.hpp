@@ -63,9 +63,9 @@ class leadership_advisor {
 
   // ---- when to resign. If one of the first three says so, the leader must step down in the same step.
 
-  /// Returns what has stalled, if anything. The leader's heartbeats would prevent the election of a working
-  /// one. Call in every step of a leader.
-  std::optional<stall_kind> check_stall(const core& leader, instant now);
+  /// Returns whether the disk or the state machine has stalled. The leader's heartbeats would prevent the
+  /// election of a working one. Call in every step of a leader.
+  std::optional<because> check_stall(const core& leader, instant now);
   /// Returns whether the leader's entries do not get through, as behind a slow uplink. Call in every step of
   /// a leader, after it has advanced its commit index.
   bool check_backlog(const core& leader, instant now);

@@ -27,7 +27,8 @@ void core::handle(renew_lease& in) {
 /// The promise need not wait for the disk, because a restart renews it. The request may be stale, so it does
 /// not reset the election timer.
 void core::on_message(replica_id from, lease_request& message) {
-  if (!observe_term(message.term) || known_leader() != from || options_.promise_time <= duration::zero())
+  if (!observe_term(from, message.term) || known_leader() != from ||
+      options_.promise_time <= duration::zero())
     return;
   promised_until_ = now_ + options_.promise_time;
   send(from, lease_promise{hard_state_.term, message.sequence});
@@ -35,7 +36,7 @@ void core::on_message(replica_id from, lease_request& message) {
 
 /// The lease starts when the request was sent, and so before any of the promises.
 void core::on_message(replica_id from, lease_promise& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return;
   auto* peer = find_progress(from);
   if (!peer)

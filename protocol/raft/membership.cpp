@@ -8,9 +8,9 @@ namespace troupe::raft {
 
 // ---- leadership transfer
 
-void core::handle(transfer_leadership& in) { begin_transfer(in.to); }
+void core::handle(transfer_leadership& in) { begin_transfer(in.to, because::transfer_requested); }
 
-void core::begin_transfer(replica_id to) {
+void core::begin_transfer(replica_id to, because cause) {
   auto* state = std::get_if<leader>(&role_);
   if (!state)
     return reject("only a leader can transfer leadership");
@@ -21,7 +21,7 @@ void core::begin_transfer(replica_id to) {
   // A repeated request does not extend the deadline: writes wait for one election timeout at most.
   const auto timeout = advisor_.transfer_timeout(*this, now_);
   const auto deadline = state->transfer ? state->transfer->deadline : now_ + timeout;
-  state->transfer = raft::pending_transfer{.transferee = to, .deadline = deadline};
+  state->transfer = raft::pending_transfer{.transferee = to, .deadline = deadline, .cause = cause};
   state->lease_revoked = true;
   end_lease();
 }
@@ -33,8 +33,10 @@ void core::advance_leadership_transfer() {
   if (!state.transfer)
     return;
   auto* peer = find_progress(state.transfer->transferee);
-  if (now_ >= state.transfer->deadline)
+  if (now_ >= state.transfer->deadline) {
+    decide(act::abandons_transfer, state.transfer->transferee, {.kind = because::transfer_timed_out});
     return state.transfer.reset();
+  }
   if (state.transfer->timeout_now_sent)
     return;
   if (peer->match == log_.last_index()) {
@@ -43,6 +45,7 @@ void core::advance_leadership_transfer() {
     if (peer->sent_commit < commit_)
       send_commit_notice(*peer);
     state.transfer->timeout_now_sent = true;
+    decide(act::hands_over, peer->id, {.kind = state.transfer->cause});
     return send(peer->id, timeout_now{hard_state_.term});
   }
   if (peer->state == progress_state::snapshot) // snapshot responses trigger the next chunk
@@ -54,11 +57,11 @@ void core::advance_leadership_transfer() {
 }
 
 void core::on_message(replica_id from, timeout_now& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return;
   if (known_leader() != from || role() == role_kind::leader || !is_voter())
     return reject("timeout_now from a non-leader or to a non-voter");
-  start_election(true);
+  start_election(true, {.kind = because::asked_by_leader, .other = from});
 }
 
 // ---- membership

@@ -16,6 +16,9 @@ void core::handle(read_index& in) {
       effects_.ready_reads.push_back({read.id, never});
     else
       enqueue_read(read.id);
+  if (const auto* const state = as_leader();
+      state && !state->pending_reads.empty() && commit_ < state->term_start)
+    decide(act::delays_read, {.kind = because::no_commit_in_term, .own_term = hard_state_.term});
 }
 
 /// Returns false if the read was rejected.
@@ -117,6 +120,7 @@ void core::reject_reads(reject_reason reason) {
 void core::start_read_round() {
   auto& state = leader_state();
   state.read_round = raft::read_round{state.next_sequence};
+  decide(act::delays_read, {.kind = because::leadership_unconfirmed});
   if (!std::ranges::includes(confirming_, active_configuration().voters))
     return;
   ++state.next_sequence; // a read that arrives from now on needs the next round
@@ -146,7 +150,7 @@ void core::request_confirmations(std::size_t max_recipients) {
 /// term is durable, so no crash can have made this replica forget a vote in a later term. The request may be
 /// stale, so it does not reset the election timer.
 void core::on_message(replica_id from, confirm_request& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return reject_stale_leader(from, message.term);
   send(from, confirm_reply{hard_state_.term, message.sequence});
 }
@@ -154,7 +158,7 @@ void core::on_message(replica_id from, confirm_request& message) {
 /// The sender's disk may hang, and it has not renewed leader stickiness. So the reply must not count for
 /// CheckQuorum, the lease or the round-trip time.
 void core::on_message(replica_id from, confirm_reply& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return;
   auto* peer = find_progress(from);
   if (!peer)

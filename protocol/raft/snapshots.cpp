@@ -58,8 +58,11 @@ void core::send_snapshot(progress& peer) {
   if (in_transit.acked == 0 ||
       (in_transit.snapshot != snapshot_ && peer.is_unreachable(now_, timeouts * response_timeout()))) {
     require(snapshot_ != nullptr, "entry {} is compacted, but there is no snapshot", peer.next.value);
-    if (in_transit.snapshot != snapshot_)
+    if (in_transit.snapshot != snapshot_) {
+      decide(act::sends_snapshot, peer.id,
+             {.kind = because::entries_compacted, .index = snapshot_->last_index});
       peer.become_snapshot(snapshot_);
+    }
     peer.catch_up_to = log_.last_index();
   }
   if (!options_.reliable_transport) // treat a chunk in flight as lost
@@ -103,7 +106,7 @@ void core::check_match_index(progress& peer) {
 
 /// A reply acknowledges all data before its offset. catch_up() then sends what the window allows.
 void core::on_message(replica_id from, snapshot_reply& message) {
-  if (!observe_term(message.term))
+  if (!observe_term(from, message.term))
     return;
   auto* peer = find_progress(from);
   if (!peer)
@@ -142,10 +145,12 @@ void core::on_message(replica_id from, snapshot_chunk& message) {
   if (!accept_leader(from, message.term, message.sequence))
     return reject_stale_leader(from, message.term);
   if (has_entry(message.last_index, message.last_term)) {
+    if (!message.data.empty()) // otherwise the leader only asks whether the snapshot is installed
+      decide(act::skips_snapshot, from, {.kind = because::entry_present, .index = message.last_index});
     abandon_incoming_snapshot();
     auto& role = std::get<follower>(role_);
     role.verified = std::max(role.verified, message.last_index);
-    commit_up_to(message.last_index, false);
+    adopt_commit(from, message.last_index);
     return send_after_persist(from,
                               snapshot_reply{hard_state_.term, message.sequence, 0, message.last_index});
   }
@@ -197,6 +202,8 @@ void core::install_snapshot(staged_snapshot staged) {
   if (role() != role_kind::follower || incoming.sender_term != hard_state_.term ||
       has_entry(last_index, incoming.header.last_term))
     return;
+  decide(act::installs_snapshot,
+         {.kind = because::entry_missing, .term = incoming.header.last_term, .index = last_index});
   incoming.header.data = std::move(staged.data);
   snapshot_ = std::make_shared<snapshot>(std::move(incoming.header));
   last_timestamp_ = std::max(last_timestamp_, snapshot_->time);

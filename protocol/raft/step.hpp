@@ -2,6 +2,7 @@
 // The inputs and effects of core::step().
 
 #include "protocol/messages.hpp"
+#include "protocol/raft/decision.hpp"
 #include "protocol/raft/entry.hpp"
 #include "protocol/raft/snapshot.hpp"
 #include "protocol/raft/term_index.hpp"
@@ -281,8 +282,6 @@ struct lost_entries {
   log_index match; ///< the highest index that it acknowledged
 };
 
-enum class stall_kind { storage, state_machine, replication };
-
 /// The output of a step, like etcd's Ready. The caller must apply the effects in field order.
 struct effects {
   /// Set if the step changed the role, term or leader.
@@ -315,8 +314,10 @@ struct effects {
   std::optional<std::string> input_error;
   /// Set on the leader for every rejection that proves a loss.
   std::optional<raft::lost_entries> lost_entries;
-  /// Set if the leader has stepped down because of a stall; see options::stall_margin and max_commit_delay.
-  std::optional<stall_kind> stall;
+  /// The leader has stepped down with entries that take too long to send; see options::max_commit_delay.
+  bool has_abandoned_backlog = false;
+  /// What the step has decided, in order. Only for logs, traces and tests.
+  std::vector<decision> decisions;
   /// When the next `deadline_passed` is due.
   instant next_deadline = never;
 };

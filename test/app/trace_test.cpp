@@ -70,6 +70,18 @@ TEST_CASE("trace: check, show, explain, stats and diff work on a virtual run") {
   CHECK(explained.out.find(";\n") == explained.out.npos);
   CHECK(run_process(dir, {TROUPE_TRACE, "explain", "unknown-mid", "a.jsonl"}).status == 1);
 
+  const auto why = run_process(dir, {TROUPE_TRACE, "show", "--why", "a.jsonl"}).out;
+  CHECK(contains(why, " asks for pre-votes: it has had no new heartbeat from its leader "));
+  CHECK_FALSE(contains(why, "append_request"));
+  CHECK(contains(changes.out, " becomes the leader of term 1: 3 voters, a majority, have voted for it"));
+  CHECK(contains(explained.out, ": a majority has stored that entry"));
+  const auto leaders = run_process(dir, {TROUPE_TRACE, "stats", "a.jsonl"}).out;
+  CHECK(contains(leaders, "that ended because it crashed\n"));
+  CHECK(contains(leaders, "it campaigned because it has had no new heartbeat from its leader "));
+  REQUIRE(run_process(dir, {TROUPE_TRACE, "export", "--to", "perfetto", "-o", "a.json", "a.jsonl"}).status ==
+          0);
+  CHECK(contains(file_contents(dir / "a.json"), " becomes the leader of term 1: "));
+
   const auto stats = run_process(dir, {TROUPE_TRACE, "stats", "--json", "a.jsonl"});
   CHECK(stats.status == 0);
   rapidjson::Document document;

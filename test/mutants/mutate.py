@@ -2,7 +2,8 @@
 """Reads and applies the mutants for scripts/mutants. docs/internals/mutants.md describes their format.
 
   mutate.py list [NAME...]        prints a line for each mutant: name, unit test or "-", files separated by ";"
-  mutate.py check                 checks that every mutant applies
+  mutate.py drills [NAME...]      prints a line for each mutant that names drills: its name, and those
+  mutate.py check                 checks that every mutant applies, and that each drill which the core cites has one
   mutate.py apply NAME DIRECTORY  writes the mutated files into a copy of the source tree
 """
 import re
@@ -40,6 +41,7 @@ class Edit:
 class Mutant:
     name: str
     unit_test: str = "-"
+    drills: list = field(default_factory=list)
     edits: list = field(default_factory=list)
 
     def mutated_files(self):
@@ -64,6 +66,8 @@ def parse(path):
             yield mutant
         elif mutant and (match := re.fullmatch(r"  Unit test: (\S+)", line)):
             mutant.unit_test = match[1]
+        elif mutant and (match := re.fullmatch(r"  Drills: (.+)", line)):
+            mutant.drills = match[1].split()
         elif mutant and (match := re.fullmatch(r"  \[(\S+)\]", line)):
             file, edit = match[1], None
         elif mutant and line.startswith("  - "):
@@ -89,8 +93,19 @@ def select(names):
     return [mutants[name] for name in names or sorted(mutants)]
 
 
+def cited_drills():
+    """Yields each drill that a comment of the core cites for a safety argument, with that file."""
+    for path in sorted(ROOT.glob("protocol/raft/*.?pp")):
+        comments = re.sub(r"\s*\n\s*///? ?", " ", path.read_text())
+        for citation in re.findall(r"Drills?: ([^.]+)\.", comments):
+            for drill in re.split(r", | and ", citation):
+                yield drill, path.relative_to(ROOT)
+
+
 def check(mutants):
-    problems = []
+    named = {drill for mutant in mutants for drill in mutant.drills}
+    problems = [f"{path} cites the drill {drill}, which no mutant names" for drill, path in cited_drills() if drill not in named]
+    problems += [f"there is no drill {drill}" for drill in named if not (ROOT / f"test/drills/{drill}.txt").exists()]
     for mutant in mutants:
         try:
             mutant.mutated_files()
@@ -105,6 +120,10 @@ def main(command="", *arguments):
     if command == "list":
         for mutant in select(arguments):
             print(mutant.name, mutant.unit_test, ";".join(dict.fromkeys(edit.file for edit in mutant.edits)))
+    elif command == "drills":
+        for mutant in select(arguments):
+            if mutant.drills:
+                print(mutant.name, *mutant.drills)
     elif command == "check":
         check(select([]))
     elif command == "apply" and len(arguments) == 2:

@@ -262,4 +262,16 @@ TEST_CASE_FIXTURE(node_fixture, "node: members may be listed by host name, and l
   intruder(0).send_and_await_close("garbage");
 }
 
+TEST_CASE_FIXTURE(node_fixture, "node: a founder that spells the addresses differently is told so") {
+  const auto port = [](std::size_t n) { return 20'000 + 3 * (::getpid() % 3'000) + static_cast<int>(n); };
+  adjust = [&](node_options& options) {
+    for (std::size_t n = 0; n < size; ++n)
+      options.initial_cluster[name_of(n)] =
+          fmt::format("{}:{}", options.name == "c" ? "localhost" : "127.0.0.1", port(n));
+  };
+  for (std::size_t n = 0; n < size; ++n)
+    start(n);
+  await_problem(2, "must spell a node's address in the same way");
+}
+
 } // namespace troupe::test::node_refusal_test

@@ -17,6 +17,7 @@ void merge(raft::effects& merged, raft::effects&& output) {
   add(merged.committed, output.committed);
   merged.reply_to_clients = merged.reply_to_clients || output.reply_to_clients;
   add(merged.ready_reads, output.ready_reads);
+  add(merged.decisions, output.decisions);
   add(merged.rejected_reads, output.rejected_reads);
   if (output.install_snapshot) {
     merged.install_snapshot = output.install_snapshot;
@@ -109,6 +110,11 @@ const raft::effects& core_fixture::time_out() {
 
 const raft::effects& core_fixture::propose(const std::string& value, std::size_t bytes) {
   return step(raft::propose{{make_put(value, "c", bytes)}});
+}
+
+bool core_fixture::has_decided(raft::act what, raft::because why) const {
+  return std::ranges::any_of(effects.decisions,
+                             [&](const auto& made) { return made.what == what && made.why.kind == why; });
 }
 
 void core_fixture::campaign() {

@@ -79,6 +79,8 @@ class core_fixture {
   }
   /// How many messages the last step sent.
   std::size_t sent() const { return effects.send_now.size() + effects.send_after_persist.size(); }
+  /// Whether the last step has made this decision.
+  bool has_decided(raft::act what, raft::because why) const;
   /// Requires that the core is leader.
   const raft::progress& progress_of(std::size_t follower) const;
 

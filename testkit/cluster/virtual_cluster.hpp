@@ -75,7 +75,7 @@ class virtual_cluster {
  public:
   using message_hook = std::function<void(replica_id from, replica_id to, const peer_message&)>;
   using log_hook = std::function<void(replica_id, actors::log_level, const std::string&)>;
-  using rejection_hook = std::function<void(replica_id, const std::string& reason)>;
+  using step_hook = std::function<void(replica_id, const raft::effects&)>;
 
   virtual ~virtual_cluster() = default;
   virtual_cluster(const virtual_cluster&) = delete;
@@ -88,8 +88,8 @@ class virtual_cluster {
   void on_message(message_hook hook) { set_hook(on_message_, std::move(hook)); }
   /// Sets the hook for every log line.
   void on_log(log_hook hook) { set_hook(on_log_, std::move(hook)); }
-  /// Sets the hook for every input that a Raft core rejects.
-  void on_rejection(rejection_hook hook) { set_hook(on_rejection_, std::move(hook)); }
+  /// Sets the hook for every step of a Raft core. It runs before the effects are applied.
+  void on_step(step_hook hook) { set_hook(on_step_, std::move(hook)); }
 
   /// Returns the ids of all machines, in order.
   const std::vector<replica_id>& ids() const { return ids_; }
@@ -450,7 +450,7 @@ class virtual_cluster {
   random_source seed_rng_;
   message_hook on_message_;
   log_hook on_log_;
-  rejection_hook on_rejection_;
+  step_hook on_step_;
   mutable caller caller_ = caller::test;
   std::exception_ptr callback_error_;
   std::size_t nested_steps_ = 0; ///< steps whose callbacks are running

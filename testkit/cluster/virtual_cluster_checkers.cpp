@@ -51,10 +51,9 @@ void virtual_cluster::after_step(virtual_node& node, const raft::core& core, con
     checkers_.storage.on_step(replica);
     checkers_.leases.on_step(replica, effects);
   }
-  if (effects.input_error) {
+  if (effects.input_error)
     node.last_rejection = effects.input_error;
-    call_hook(on_rejection_, node.id, *effects.input_error);
-  }
+  call_hook(on_step_, node.id, effects);
   if (node.clock_jumped && effects.next_deadline != never)
     schedule_tick(node, node.clock.from_local(effects.next_deadline));
   if (!effects.write.empty())

@@ -116,7 +116,7 @@ void add_drill_command(CLI::App& app, int& status) {
       ->add_option("file", arguments->files,
                    "Drill files (see docs/drills.md); - runs each line of standard input as it arrives")
       ->required();
-  command->add_flag("--verbose", arguments->verbose, "Print every statement, message and role change");
+  command->add_flag("--verbose", arguments->verbose, "Print every statement, message and decision");
   command->add_option("--trace", arguments->trace, "Write a message trace, for troupe-trace")
       ->type_name("FILE");
   command->add_option("--html", arguments->html, "Write an HTML report")->type_name("FILE");

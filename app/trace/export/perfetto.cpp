@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <charconv>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <map>
 #include <set>
 #include <unordered_map>
@@ -255,6 +256,9 @@ class perfetto_exporter : public exporter {
       args += fmt::format(R"(,"content":{})", record.content);
     if (!record.raft.empty() && is_utf8(record.raft))
       args += fmt::format(R"(,"raft":{})", record.raft);
+    if (!record.decisions.empty())
+      args += fmt::format(R"(,"decisions":{})",
+                          quote_json(fmt::format("{}", fmt::join(describe_decisions(record), " "))));
     write(fmt::format(R"("ph":"X",{},"dur":{},"cat":"{}","name":{},"args":{{{}}})", format_position(span),
                       micros(span.end - span.begin - gap_ns),
                       record.kind == event_kind::network ? "network" : "actor", quote_json(title_of(record)),

@@ -201,8 +201,8 @@ void write_tables(std::ostream& out, const std::string& header, const tables& da
   write_script(out, "trace", bytes);
 }
 
-/// Writes one line per record: the content, a tab, and the Raft state changes. Compact JSON contains no tabs
-/// or newlines.
+/// Writes one line per record: the content, the Raft state changes and a sentence for each decision, with
+/// tabs between them. Compact JSON contains no tabs or newlines, and the page replaces ids with names.
 void write_contents(std::ostream& out, const trace::timeline& timeline) {
   std::string chunk;
   const auto& records = timeline.records();
@@ -210,6 +210,8 @@ void write_contents(std::ostream& out, const trace::timeline& timeline) {
     chunk += records[i].content;
     chunk += '\t';
     chunk += records[i].raft;
+    for (const auto& sentence : trace::describe_decisions(records[i]))
+      chunk += '\t' + sentence;
     chunk += '\n';
     if ((i + 1) % records_per_chunk != 0 && i + 1 != records.size())
       continue;

@@ -14,11 +14,23 @@ using namespace troupe;
 using namespace troupe::test;
 using namespace std::chrono_literals;
 
+namespace {
+
+void crash_with_expiring_key_in_snapshot(server_fixture& server) {
+  const auto client = server.connect();
+  server.send(client, "SET a 1 PX 500\r\n");
+  server.run_for(100ms);
+  REQUIRE(server.read(client) == "+OK\r\n");
+  const auto written = server.committed().size();
+  server.crash(node_a);
+  REQUIRE(server.stored(node_a).snapshot_index().value == written);
+}
+
+} // namespace
+
 TEST_CASE("virtual server: a key restored from a snapshot is actively expired") {
   server_fixture server({.replicas = 1, .server = {.snapshot_after_bytes = 1}});
-  server.send(server.connect(), "SET a 1 PX 500\r\n");
-  server.run_for(100ms);
-  server.crash(node_a);
+  crash_with_expiring_key_in_snapshot(server);
   server.start_all();
   server.run_for(100ms);
   const auto before = server.committed().size();
@@ -36,9 +48,7 @@ TEST_CASE("virtual server: INFO does not depend on the simulator's process") {
 
 TEST_CASE("virtual server: log time resumes from the snapshot when the wall clock is set back") {
   server_fixture server({.replicas = 1, .server = {.snapshot_after_bytes = 1}});
-  server.send(server.connect(), "SET a 1 PX 500\r\n");
-  server.run_for(100ms);
-  server.crash(node_a);
+  crash_with_expiring_key_in_snapshot(server);
   server.set_clock_skew(node_a, -3h);
   server.start_all();
   server.run_for(2s);

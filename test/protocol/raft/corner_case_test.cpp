@@ -61,6 +61,8 @@ TEST_CASE("a late vote cannot commit the winner's own entries") {
   core_fixture node;
   node.campaign();
   node.receive(1, vote_reply{{1}, true, {}});
+  REQUIRE(node->role() == raft::role_kind::leader);
+  REQUIRE(node->log().term_at({1}) == term_number{1});
   node.receive(2, vote_reply{{1}, true, {1}});
   CHECK(node->commit_index() == log_index{});
 }

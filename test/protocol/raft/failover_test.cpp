@@ -4,6 +4,8 @@
 
 namespace troupe::test::raft_failover_test {
 
+using raft::act;
+using raft::because;
 using raft::role_kind;
 
 namespace {
@@ -60,6 +62,7 @@ TEST_CASE("a follower gives up stickiness only while its own connection from the
   CHECK_FALSE(node.grants_pre_vote());
   node.close(1);
   CHECK(node.only_sent<pre_vote_request>(2).term == term_number{2});
+  CHECK(node.has_decided(act::asks_for_pre_votes, because::connection_closed));
   CHECK(node.grants_pre_vote());
   node.receive(1, make_append(1, 2, {1, 1}, 0));
   CHECK(node->known_leader() == id_of(1));
@@ -72,6 +75,22 @@ TEST_CASE("pitfall 21: a closed connection does not end stickiness where leases 
   CHECK(node.sent() == 0);
   CHECK(node->next_deadline() >= node.now() + 1s);
   CHECK_FALSE(node.grants_pre_vote());
+}
+
+TEST_CASE("a follower says what makes it stick to its leader") {
+  auto options = failover_options();
+  options.promise_time = 300ms;
+  connected_follower node(options);
+  node.advance(900ms);
+  auto expected = because::lease_promised;
+  SUBCASE("a promise") { node.receive(1, lease_request{{1}, {2}}); }
+  SUBCASE("a large message") {
+    node.step(raft::link_progress{id_of(1)});
+    expected = because::leader_is_sending;
+  }
+  node.advance(200ms); // its last complete message is older than an election timeout
+  CHECK_FALSE(node.grants_pre_vote());
+  CHECK(node.has_decided(act::refuses_pre_vote, expected));
 }
 
 TEST_CASE("a refused pre-vote is retried promptly, and then less often") {
@@ -108,6 +127,7 @@ TEST_CASE("a peer that cannot win postpones an election only just after the lead
   connected_follower node;
   node.close(1);
   CHECK(node.grants_pre_vote(2));
+  CHECK(node.has_decided(act::withdraws, because::rival_campaigns));
   CHECK(node->role() == role_kind::follower);
   node.advance(1s);
   const auto deadline = node->next_deadline();
@@ -150,19 +170,19 @@ TEST_CASE("pitfall 9: a stalled leader steps down after the longest pause plus t
   const auto keep_up = [&] { report_progress(node, node->commit_index()); };
   REQUIRE(seconds_in_office(node, keep_up, 20s) == 20);
   keep_up();
-  auto expected = raft::stall_kind::state_machine;
+  auto expected = because::state_machine_stalled;
   SUBCASE("a silent state machine") { CHECK(seconds_in_office(node) == stall_threshold / 1s); }
   SUBCASE("a state machine that responds, but applies nothing") {
     node.propose("v");
     CHECK(seconds_in_office(node, [&] { report_progress(node, {1}); }) == stall_threshold / 1s);
   }
   SUBCASE("storage") {
-    expected = raft::stall_kind::storage;
+    expected = because::disk_stalled;
     node.auto_persist = false;
     node.propose("v");
     CHECK(seconds_in_office(node, keep_up) == stall_threshold / 1s);
   }
-  CHECK(node.effects.stall == expected);
+  CHECK(node.has_decided(act::steps_down, expected));
   CHECK(node->next_deadline() >= node.now() + 3s); // the others time out first
   node.receive(1, make_append(2, 1, {}, 0));
   node.step(raft::connection_closed{id_of(1)});

@@ -5,6 +5,8 @@
 
 namespace troupe::test::leadership_test {
 
+using raft::act;
+using raft::because;
 using raft::role_kind;
 
 namespace {
@@ -86,7 +88,8 @@ TEST_CASE_FIXTURE(slow_leader,
   lead(3s);
   add_backlog();
   CHECK(lead() == 5s);
-  CHECK(effects.stall == raft::stall_kind::replication);
+  CHECK(effects.has_abandoned_backlog);
+  CHECK(has_decided(act::steps_down, because::backlog));
   CHECK((*this)->next_deadline() > now() + (*this)->settings().election_timeout_max);
   become_leader();
   add_backlog();
@@ -143,7 +146,7 @@ TEST_CASE_FIXTURE(slow_leader, "backlog: a deposed leader gives it up only if it
     lead(2s);
   }
   receive(1, make_rejected(2, 0, 0, 1));
-  CHECK(effects.stall.has_value() == is_abandoned);
+  CHECK(effects.has_abandoned_backlog == is_abandoned);
 }
 
 TEST_CASE_FIXTURE(slow_leader, "backlog: a follower that has reconnected can take over again") {
@@ -183,6 +186,7 @@ TEST_CASE_FIXTURE(
   CHECK(transferee() == no_replica);
   accept({2});
   CHECK(sent<timeout_now>(2).size() == 1);
+  CHECK(has_decided(act::hands_over, because::unfit));
   advance(1100ms);
   step(raft::deadline_passed{});
   accept({1, 2});

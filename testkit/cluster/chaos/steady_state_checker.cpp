@@ -49,9 +49,18 @@ std::vector<std::string> steady_state_checker::check() {
        {&steady_state_checker::check_write_cost, &steady_state_checker::check_read_cost,
         &steady_state_checker::check_follower_crash, &steady_state_checker::check_failover,
         &steady_state_checker::check_lost_disk})
-    if (violations_.empty() && cluster_.violations().empty())
+    if (violations_.empty() && cluster_.violations().empty() &&
+        (next_check == &steady_state_checker::check_lost_disk || still_leads()))
       (this->*next_check)();
   return std::move(violations_);
+}
+
+/// Reports it if the leader has been deposed, although the network is reliable.
+bool steady_state_checker::still_leads() {
+  if (cluster_.running(leader_) && cluster_.core(leader_).as_leader())
+    return true;
+  add_violation(fmt::format("stable leader: {} no longer leads", to_string(leader_)));
+  return false;
 }
 
 bool steady_state_checker::await_reply(request_number request_no) {
@@ -145,6 +154,8 @@ void steady_state_checker::check_follower_crash() {
 /// A wiped follower rejects every append, because the leader still has its old match index.
 void steady_state_checker::check_lost_disk() {
   leader_ = cluster_.elect();
+  if (leader_ == no_replica)
+    return add_violation("failover completes: there is no leader after the old one has restarted");
   cluster_.run_for(10 * options_.heartbeat_interval); // let the leader measure round-trip times
   const auto faulty = any_follower();
   cluster_.crash(faulty);
@@ -198,7 +209,7 @@ void steady_state_checker::check_failed_transfer(replica_id dead) {
 /// The next leader must learn the commit index, so that it does not repeat replies.
 void steady_state_checker::check_failover() {
   const auto last = cluster_.requests().size();
-  if (!write())
+  if (!write() || !still_leads())
     return;
   const auto index = cluster_.core(leader_).commit_index();
   // The cluster's first leader may defer announcing one commit until the next entry.

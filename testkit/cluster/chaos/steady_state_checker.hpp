@@ -40,6 +40,7 @@ class steady_state_checker {
   void check_redirect(request_number request_no);
 
   replica_id any_follower() const;
+  bool still_leads();
   bool await_reply(request_number request_no);
   bool write(duration* elapsed = nullptr);
   std::size_t heartbeats_since(instant when) const;

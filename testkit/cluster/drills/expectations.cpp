@@ -152,6 +152,23 @@ void runner::execute(const expect_rejection& step) {
          fmt::format("{} rejects: {}", number_of(step.replica), show(actual)));
 }
 
+void runner::execute(const expect_decision& step) {
+  const auto words = [](raft::act what, raft::because why) {
+    return fmt::format("{} because {}", trace::name_of(what), trace::name_of(why));
+  };
+  for (const auto id : step.replicas) {
+    if (decisions_.contains({id, step.what, step.why}))
+      continue;
+    std::vector<std::string> actual;
+    for (const auto& [replica, what, why] : decisions_)
+      if (replica == id)
+        actual.push_back(words(what, why));
+    fail(fmt::format("decision of {}: {}", number_of(id), words(step.what, step.why)),
+         fmt::format("decisions of {}: {}{}", number_of(id), fmt::join(actual, ", "),
+                     actual.empty() ? "none" : ""));
+  }
+}
+
 void runner::execute(const expect_messages& step) {
   if (!step.sent) {
     const auto found = find(step.messages, false).size();

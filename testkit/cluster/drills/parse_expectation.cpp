@@ -2,6 +2,8 @@
 
 #include "testkit/cluster/drills/parser.hpp"
 
+#include "actors/trace/decisions.hpp"
+
 #include <algorithm>
 #include <array>
 
@@ -110,6 +112,15 @@ action read_rejection(reader& in) {
   return expect_rejection{id, in.accept("none") ? "" : in.text("a substring of the reason")};
 }
 
+action read_decision(reader& in) {
+  auto replicas = in.replicas();
+  in.require(":");
+  const auto what = static_cast<raft::act>(in.one_of(trace::act_names(), "act"));
+  in.require("because");
+  return expect_decision{std::move(replicas), what,
+                         static_cast<raft::because>(in.one_of(trace::reason_names(), "reason"))};
+}
+
 struct expectation {
   std::string_view name;
   action (*read)(reader&);
@@ -177,6 +188,7 @@ action read_expectation(reader& in) {
       expectation{"replies", read_expected_reply_count},
       expectation{"leader", [](reader& line) -> action { return expect_leader{line.replica()}; }},
       expectation{"rejection", read_rejection},
+      expectation{"decision", read_decision},
       expectation{
           "violation",
           [](reader& line) -> action { return expect_violation{line.text("a substring of the violation")}; }},

@@ -183,6 +183,12 @@ struct expect_rejection {
   replica_id replica;
   std::string text;
 };
+/// Each of the replicas has made this decision during the last statement other than `expect`.
+struct expect_decision {
+  std::vector<replica_id> replicas;
+  raft::act what;
+  raft::because why;
+};
 struct expect_messages {
   std::uint64_t count = 0;
   message_filter messages;
@@ -198,7 +204,7 @@ using action =
                  slow_storage, fail_storage, wait, run, advance, deliver, drop, duplicate, keep, replay,
                  reset_counters, send_request, retry_request, propose, await_request, next_events,
                  expect_leader, expect_any_leader, expect_property, expect_value, expect_reply,
-                 expect_reply_count, expect_rejection, expect_messages, expect_violation>;
+                 expect_reply_count, expect_rejection, expect_decision, expect_messages, expect_violation>;
 
 struct statement {
   std::size_t line = 0; ///< from 1

@@ -55,10 +55,7 @@ runner::runner(const parsed_drill& parsed, run_options options)
   cluster_.on_log([this](replica_id id, actors::log_level, const std::string& text) {
     this->log_event(fmt::format("{}: {}", format_id(id), renumber_ids(text, cluster_.ids().size())));
   });
-  cluster_.on_rejection([this](replica_id id, const std::string& reason) {
-    rejections_[id] = renumber_ids(reason, cluster_.ids().size());
-    narrate(fmt::format("{} rejects: {}", number_of(id), rejections_[id]));
-  });
+  cluster_.on_step(std::bind_front(&runner::on_step, this));
   for (const auto& entry : parsed.setup.entries)
     last_request_[entry.client] =
         cluster_.register_request(entry.write, clients_.id_of(entry.client), single_attempt);
@@ -78,6 +75,18 @@ void runner::log_event(const std::string& text) const {
 void runner::narrate(const std::string& text) const {
   if (options_.narrator)
     options_.narrator(fmt::format("{:7.3f} s  {}", in_seconds(cluster_.now() - actors::virtual_epoch), text));
+}
+
+void runner::on_step(replica_id id, const raft::effects& effects) {
+  for (const auto& made : effects.decisions) {
+    decisions_.emplace(id, made.what, made.why.kind);
+    if (options_.logger)
+      log_event(trace::describe(made, id, format_id));
+  }
+  if (effects.input_error) {
+    rejections_[id] = renumber_ids(*effects.input_error, cluster_.ids().size());
+    narrate(fmt::format("{} rejects: {}", number_of(id), rejections_[id]));
+  }
 }
 
 /// The first call only notes the roles.
@@ -113,8 +122,10 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   if (options_.logger)
     options_.logger(label);
   cluster_.trace_note("statement", label);
-  if (!stmt.text.starts_with("expect"))
+  if (!stmt.text.starts_with("expect")) {
     rejections_.clear();
+    decisions_.clear();
+  }
   try {
     std::visit([this](const auto& step) { execute(step); }, resolve_leader(stmt));
   } catch (mismatch& error) {

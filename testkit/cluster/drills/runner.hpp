@@ -2,10 +2,13 @@
 // Executes drill statements on a networked_cluster.
 
 #include "actors/json/codec.hpp"
+#include "actors/trace/decisions.hpp"
 #include "testkit/cluster/drills/initial_state.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
 
 #include <map>
+#include <set>
+#include <tuple>
 
 namespace troupe::testkit::drills {
 
@@ -80,6 +83,7 @@ class runner {
   void execute(const expect_reply& step);
   void execute(const expect_reply_count& step);
   void execute(const expect_rejection& step);
+  void execute(const expect_decision& step);
   void execute(const expect_messages& step);
   void execute(const expect_violation& step);
   std::optional<failure> verify_final_state();
@@ -94,6 +98,7 @@ class runner {
 
   void log_event(const std::string& text) const;
   void narrate(const std::string& text) const;
+  void on_step(replica_id id, const raft::effects& effects);
   void narrate_changes();
   void narrate_log(replica_id id);
   action resolve_leader(const statement& stmt) const;
@@ -138,6 +143,7 @@ class runner {
   std::map<std::string, request_number> last_request_;      ///< by client
   std::map<std::string, std::vector<std::string>> replies_; ///< by MID
   std::map<replica_id, std::string> rejections_;            ///< from the last statement other than `expect`
+  std::set<std::tuple<replica_id, raft::act, raft::because>> decisions_; ///< likewise
   std::vector<std::string> expected_violations_;
   networked_cluster cluster_; ///< destroyed first, because its hooks use the members above
 };

@@ -33,10 +33,11 @@ export interface Row {
   depth: number;
 }
 
-/** The message content and the Raft state changes of a record, as JSON. */
+/** The message content and the Raft state changes of a record, as JSON, and a sentence for each decision of Raft. */
 export interface Contents {
   content: string;
   raft: string;
+  decisions: string[];
 }
 
 export interface Note {
@@ -185,8 +186,8 @@ export class Records {
   async contents(row: number): Promise<Contents> {
     const size = this.header.records_per_chunk;
     const lines = await this.chunk(Math.floor(row / size));
-    const [content = "", raft = ""] = (lines[row % size] ?? "").split("\t");
-    return { content, raft };
+    const [content = "", raft = "", ...decisions] = (lines[row % size] ?? "").split("\t");
+    return { content, raft, decisions: decisions.map((sentence) => this.withNames(sentence)) };
   }
 
   /** The contents of up to `records_per_chunk` records, one line each. */

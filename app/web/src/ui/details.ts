@@ -39,6 +39,7 @@ export class Details {
     const parts = [
       ...(this.isViolationRow(row) && !this.trace.isForeign ? [element("p", "violation", this.violation!.label)] : []),
       element("h2", "", titleOf(record)),
+      ...contents.decisions.map((sentence) => element("p", "decision", sentence)),
       this.trace.isForeign ? element("p", "hint", this.sentence(record)) : this.fields(record),
       ...(note && !this.trace.isOutput(row) ? [element("p", "note", record.type === "statement" ? note : this.trace.withNames(note))] : []),
       ...(this.trace.isForeign ? [] : this.describe(operation ?? this.operationIn(contents.content))),

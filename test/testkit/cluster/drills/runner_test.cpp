@@ -62,6 +62,9 @@ TEST_CASE("drill: a failed expectation reports the line and the expected and act
   check_failure("restart 1", "replica 1 is down", "it is running");
   check_failure("expect voters 2: 1 2", "voters of 2: 1 2", "voters of 2: 1 2 3");
   check_failure("expect learners 2: 1", "learners of 2: 1", "learners of 2: none");
+  check_failure("expect decision 1: steps_down because quorum_lost",
+                "decision of 1: steps_down because quorum_lost",
+                "decisions of 1: commits because stored_by_majority");
   check_failure("expect rejection 1: \"x\"", "1 rejects: x", "1 rejects: nothing");
   check_failure("expect violation \"log matching\"", "violation: log matching", "no violation");
   CHECK(failure_summary("crash 2\nexpect log 2: 1") ==
@@ -164,6 +167,9 @@ TEST_CASE("drill: the logger receives statements, messages and role changes") {
   CHECK(was_logged("1 -> 2  vote_request term 1 last_index 0 last_term 0 transfer 0"));
   CHECK(was_logged("2 <- 1  vote_request"));
   CHECK(was_logged("1: term 1: became leader"));
+  CHECK(
+      was_logged("1: term 0: became pre-candidate: its election timeout has passed, and it knows no leader"));
+  CHECK(was_logged("1 becomes the leader of term 1: 2 voters, a majority, have voted for it (section 5.2)."));
   CHECK(was_logged("client -> 1  put M0"));
   CHECK(was_logged("1 -> client  M0 ok"));
 }
