@@ -3,15 +3,15 @@ troupe_library(troupe_consensus INSTALL PRECOMPILE caf
   SOURCES
     raft.cpp
     log_store.cpp
-    runtime/actor_group.cpp
-    runtime/commit_queue.cpp
+    actor_group.cpp
+    raft_helpers/commit_queue.cpp
     runtime/event_loop.cpp
     runtime/loop_scheduler.cpp
   PUBLIC troupe_replicated_state troupe_disk troupe_trace_recorder CAF::core)
 
 # A replica: its network and router actors, their wiring, and the course's socket.
 troupe_library(troupe_actors INSTALL PRECOMPILE caf
-  SOURCES network.cpp router.cpp replica.cpp node/forwarder.cpp json/simulator_socket.cpp
+  SOURCES network.cpp router.cpp replica.cpp forwarding/forwarder.cpp simulator/simulator_socket.cpp
   PUBLIC troupe_consensus troupe_state troupe_json troupe_trace)
 
 add_subdirectory(disk)

@@ -1,5 +1,6 @@
 #pragma once
 #include "actors/disk/storage.hpp"
+#include "actors/interfaces.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/flap_damper.hpp"
 

@@ -53,14 +53,7 @@ struct follower_lost_entries {
   TROUPE_FIELDS("follower_lost_entries", follower, match);
 };
 
-// ---- to raft
-
-/// Asks the leader to append writes to the log.
-struct propose {
-  std::vector<raft::entry_data> requests;
-  std::optional<raft::proposal_base> base = std::nullopt; ///< see `raft::propose`
-  TROUPE_FIELDS("propose", requests, base);
-};
+// ---- to raft. It also takes those inputs of the core that need no translation, such as `raft::propose`.
 
 /// Sets the clock that timestamps new entries.
 struct set_log_clock {
@@ -89,19 +82,6 @@ struct snapshot_taken {
 struct locate_leader {
   instant newer_than;
   TROUPE_FIELDS("locate_leader", newer_than);
-};
-
-/// Transfers leadership (Raft thesis 3.10) if this replica is the leader. `no_replica` selects the most
-/// up-to-date follower.
-struct transfer_leadership {
-  replica_id to;
-  TROUPE_FIELDS("transfer_leadership", to);
-};
-
-/// Proposes a configuration change if this replica is the leader.
-struct reconfigure {
-  raft::configuration configuration;
-  TROUPE_FIELDS("reconfigure", configuration);
 };
 
 /// The router has processed a message that had `returns_credit` set; see credit_window.hpp.
@@ -249,11 +229,6 @@ struct backpressure_released {
 };
 
 // ---- only in a server
-
-/// Asks the leader to append an entry that advances log time, so that a key can expire.
-struct advance_time {
-  TROUPE_FIELDS("advance_time");
-};
 
 /// Asks the leader to move the configuration towards these members, one change at a time.
 struct desired_members {

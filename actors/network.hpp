@@ -1,4 +1,5 @@
 #pragma once
+#include "actors/interfaces.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/deadline_timers.hpp"
 #include "protocol/ports.hpp"

@@ -1,9 +1,10 @@
 #pragma once
+#include "actors/interfaces.hpp"
+#include "actors/raft_helpers/commit_queue.hpp"
+#include "actors/raft_helpers/transfer_reporter.hpp"
 #include "actors/runtime/actor_base.hpp"
-#include "actors/runtime/commit_queue.hpp"
 #include "actors/runtime/deadline_timers.hpp"
 #include "actors/runtime/flap_damper.hpp"
-#include "actors/runtime/transfer_reporter.hpp"
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/durability_gate.hpp"
 
@@ -64,7 +65,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   wall_time log_time(instant at) const;
   void apply_effects(raft::effects& output);
   void announce_role(const raft::effects& output);
-  void batch_proposals(propose& proposal);
+  void batch_proposals(raft::propose& proposal);
   void flush_outcomes();
   void deliver_commits();
   bool has_queued_requests() const;

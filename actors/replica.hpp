@@ -2,10 +2,10 @@
 // A replica with any state machine, transport and storage. With the JSON transport, it is the course replica,
 // and with TCP and a disk, it is a `troupe::node`. Unstable.
 
+#include "actors/actor_group.hpp"
 #include "actors/network.hpp"
+#include "actors/raft_helpers/commit_queue.hpp"
 #include "actors/router.hpp"
-#include "actors/runtime/actor_group.hpp"
-#include "actors/runtime/commit_queue.hpp"
 #include "actors/state/key_value_store.hpp"
 
 #include <memory>

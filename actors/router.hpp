@@ -1,4 +1,5 @@
 #pragma once
+#include "actors/interfaces.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/state/exactly_once.hpp"
 #include "actors/state/replicated_state.hpp"
@@ -120,7 +121,7 @@ class router : public actor_base<router_actor, replica_handles> {
   std::optional<instant> lease_until_; ///< on this replica's clock
   std::uint64_t next_read_id_ = 1;
   /// Batches for the Raft actor, sent after the current message has been handled.
-  propose proposals_;
+  raft::propose proposals_;
   read_requests read_requests_;
 };
 

@@ -1,5 +1,4 @@
-# A node without its threads and sockets, which the in-process cluster runs too. forwarder.cpp belongs to the network
-# actor, and so to troupe_actors.
+# A node without its threads and sockets, which the in-process cluster runs too.
 troupe_library(troupe_node_runtime INSTALL PRECOMPILE caf
   SOURCES admin_requests.cpp admission.cpp founding.cpp frames.cpp node_runtime.cpp peer_connections.cpp stored_state.cpp
   PUBLIC troupe_actors troupe_cluster_protocol)

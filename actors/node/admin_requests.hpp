@@ -2,7 +2,7 @@
 // Completes a node's calls of `remove_member` and `compare_states`. Each begins as an administrative command,
 // which the forwarder treats like a write, and then waits for more than its reply.
 
-#include "actors/node/forwarder.hpp"
+#include "actors/forwarding/forwarder.hpp"
 #include "actors/state/node_members.hpp"
 
 namespace troupe::actors {

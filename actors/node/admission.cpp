@@ -73,9 +73,9 @@ std::string admission::refusal_of_leader(const endpoint& sender, cluster::direct
                      min_silent_checks);
 }
 
-admission::decision admission::answer(const endpoint& sender, const cluster::bootstrap_request& request,
-                                      const cluster::bootstrap_outcome& own, replica_id leader) const {
-  decision result;
+admission::verdict admission::answer(const endpoint& sender, const cluster::bootstrap_request& request,
+                                     const cluster::bootstrap_outcome& own, replica_id leader) const {
+  verdict result;
   const auto* const namesake = members_.find(sender.name);
   result.answer.is_name_running = namesake && (namesake->id == own.self || is_running(*namesake));
   cluster::cluster_exists answer{own.cluster_name};

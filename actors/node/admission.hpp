@@ -11,7 +11,7 @@ class admission {
   /// A member at another address is replaced only after this many checks in which it was not heard.
   static constexpr unsigned min_silent_checks = 5;
 
-  struct decision {
+  struct verdict {
     frames::bootstrap_answer answer;
     std::optional<admit_member> proposal{};
   };
@@ -24,8 +24,8 @@ class admission {
   void check();
   /// @param own  the cluster and the id of this node
   /// @param leader  `no_replica` if this node knows none
-  decision answer(const endpoint& sender, const cluster::bootstrap_request& request,
-                  const cluster::bootstrap_outcome& own, replica_id leader) const;
+  verdict answer(const endpoint& sender, const cluster::bootstrap_request& request,
+                 const cluster::bootstrap_outcome& own, replica_id leader) const;
 
   /// The members with which this node has working connections in both directions, and itself.
   std::vector<replica_id> reachable_members(replica_id self) const;

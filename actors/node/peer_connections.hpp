@@ -7,9 +7,9 @@
 // never reaches its successor. A node dials back whoever connects, and so can answer a leader that is not yet
 // among the members that it knows.
 
+#include "actors/forwarding/messages.hpp"
 #include "actors/node/founding.hpp"
 #include "actors/node/frames.hpp"
-#include "actors/node/messages.hpp"
 
 #include <functional>
 #include <list>

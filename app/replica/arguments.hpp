@@ -3,9 +3,9 @@
 
 #include "actors/disk/storage.hpp"
 #include "actors/json/directory.hpp"
-#include "actors/json/simulator_socket.hpp"
 #include "actors/router.hpp"
 #include "actors/runtime/host.hpp"
+#include "actors/simulator/simulator_socket.hpp"
 #include "protocol/raft/options.hpp"
 
 #include <optional>

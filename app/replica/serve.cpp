@@ -2,10 +2,10 @@
 
 #include "actors/disk/metadata_file.hpp"
 #include "actors/json/json_transport.hpp"
-#include "actors/json/socket_reader.hpp"
 #include "actors/replica.hpp"
 #include "actors/runtime/event_loop.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
+#include "actors/simulator/socket_reader.hpp"
 #include "app/any_storage.hpp"
 #include "app/key_value_marker.hpp"
 #include "app/replica/tracing.hpp"
@@ -80,17 +80,18 @@ actors::host make_host(const replica_arguments& args, tracing& tracer) {
           .self = args.directory.self()};
 }
 
-std::unique_ptr<json::simulator_socket> connect(asio::io_context& io, const replica_arguments& args) {
+std::unique_ptr<actors::simulator_socket> connect(asio::io_context& io, const replica_arguments& args) {
   if (const auto* udp = std::get_if<datagram_port>(&args.simulator))
-    return json::simulator_socket::datagram(io, udp->port);
+    return actors::simulator_socket::datagram(io, udp->port);
   const auto& socket_path = std::get<unix_path>(args.simulator);
-  return socket_path.kind ? json::simulator_socket::unix_socket(io, socket_path.path, *socket_path.kind)
-                          : json::simulator_socket::unix_socket(io, socket_path.path);
+  return socket_path.kind ? actors::simulator_socket::unix_socket(io, socket_path.path, *socket_path.kind)
+                          : actors::simulator_socket::unix_socket(io, socket_path.path);
 }
 
 /// The course's JSON protocol on top of the socket.
 struct simulator_transport {
-  simulator_transport(const replica_arguments& args, json::simulator_socket& socket, const actors::host& host)
+  simulator_transport(const replica_arguments& args, actors::simulator_socket& socket,
+                      const actors::host& host)
       : limits{json::max_message_bytes(socket.kind())},
         json(json::codec(args.directory, limits), socket,
              [&host](const std::string& text) { host.log(log_level::warning, text); }) {}
@@ -147,7 +148,7 @@ void warm_up_heap() {
 /// Dispatches simulator messages and signals.
 class input_dispatcher {
  public:
-  input_dispatcher(actors::event_loop& loop, asio::signal_set& signals, json::simulator_socket& transport,
+  input_dispatcher(actors::event_loop& loop, asio::signal_set& signals, actors::simulator_socket& transport,
                    actors::replica& replica, const actors::host& host, tracing& tracer)
       : loop_(loop), signals_(signals), transport_(transport), reader_(transport, replica), host_(host),
         tracing_(tracer) {
@@ -199,8 +200,8 @@ class input_dispatcher {
 
   actors::event_loop& loop_;
   asio::signal_set& signals_;
-  json::simulator_socket& transport_;
-  json::socket_reader reader_;
+  actors::simulator_socket& transport_;
+  actors::socket_reader reader_;
   const actors::host& host_;
   tracing& tracing_;
   bool read_pending_ = false;

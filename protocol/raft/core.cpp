@@ -108,7 +108,7 @@ effects core::step(instant now, input in, wall_time log_time) {
   commit_up_to(std::exchange(recovered_commit_, {}), false); // the leader that committed these has replied
   std::visit([this](auto& event) { handle(event); }, in);
   leader_step();
-  advisor_.on_step_end(*this, now_);
+  advisor_.on_step_end(known_leader() != no_replica, log_.last_index(), commit_, now_);
   log_.evict(std::min(commit_, stored_), options_.max_cached_bytes);
   if (hard_state_ != previous_hard_state)
     effects_.write.hard_state = hard_state_;
@@ -170,7 +170,7 @@ void core::enter_term(replica_id from, term_number term) {
   if (const auto* const state = as_leader()) {
     if (state->transfer && state->transfer->timeout_now_sent && state->transfer->transferee == from)
       why = {.kind = state->transfer->cause};
-    effects_.has_abandoned_backlog = advisor_.check_backlog_when_deposed(*this, now_);
+    effects_.has_abandoned_backlog = advisor_.check_backlog_when_deposed(situation_now());
   }
   decide(as_leader() ? act::steps_down : act::enters_term, from, why);
   become_follower(term);
@@ -218,6 +218,22 @@ const vote_tracker* core::votes() const {
     return &election->votes;
   const auto* pre_vote = std::get_if<pre_candidate>(&role_);
   return pre_vote ? &pre_vote->votes : nullptr;
+}
+
+situation core::situation_now() const {
+  return {.options = options_,
+          .configuration = active_configuration(),
+          .log = log_,
+          .disconnected = disconnected_,
+          .leading = as_leader(),
+          .self = self_,
+          .known_leader = known_leader(),
+          .role = role(),
+          .term = term(),
+          .commit = commit_,
+          .stored = stored_,
+          .quorum = quorum(),
+          .now = now_};
 }
 
 void core::require_role(role_kind expected, std::string_view activity) const {

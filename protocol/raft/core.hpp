@@ -20,98 +20,16 @@
 #include "protocol/raft/leadership_advisor.hpp"
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
-#include "protocol/raft/progress.hpp"
 #include "protocol/raft/quorum_value.hpp"
-#include "protocol/raft/replication_policy.hpp"
+#include "protocol/raft/roles.hpp"
 #include "protocol/raft/step.hpp"
 
-#include <deque>
-#include <map>
 #include <set>
 #include <span>
 #include <variant>
 #include <vector>
 
 namespace troupe::raft {
-
-// ---- per-role state (section 5.1)
-
-struct follower {
-  replica_id leader = no_replica;
-  /// The highest index known to match the current leader's log.
-  log_index verified = {};
-  /// Prolongs leader stickiness while a large message from the leader is arriving. No lease relies on it.
-  instant receiving_until = {};
-};
-
-/// The votes of one campaign. Requests without a response are retried with exponential backoff (section 5.1).
-struct vote_tracker {
-  std::set<replica_id> granted;
-  std::set<replica_id> responded = {}; ///< granted or rejected
-  duration retry_interval{0};
-  instant retry_at = never;
-};
-
-struct pre_candidate {
-  vote_tracker votes;
-  bool is_retry = false; ///< the previous pre-vote timed out without a leader
-};
-
-struct candidate {
-  vote_tracker votes;
-  bool is_transfer = false;
-  std::map<replica_id, log_index> known_commits = {}; ///< the commit index reported by each voter
-};
-
-struct pending_read {
-  std::uint64_t id = 0;
-  sequence_number min_sequence; ///< only responses with at least this sequence number confirm the read
-};
-
-/// One attempt to confirm leadership, for the reads that were pending when it began.
-struct read_round {
-  sequence_number sequence; ///< of its first message
-  /// When to repeat the `confirm_request`. `never` if the round uses appends, which the policy repeats.
-  instant retry_at = never;
-};
-
-/// The latest request for an on-demand lease.
-struct lease_round {
-  std::uint64_t read_id = 0; ///< of the `renew_lease`
-  sequence_number sequence;
-  instant sent_at;
-  std::set<replica_id> promised; ///< includes the leader
-};
-
-struct pending_transfer {
-  replica_id transferee;
-  instant deadline;
-  because cause; ///< `transfer_requested` or `unfit`
-  bool timeout_now_sent = false;
-};
-
-struct leader {
-  std::vector<progress> followers; ///< sorted by id; voters and learners, without this replica
-  log_index term_start;            ///< index of this term's no-op
-  std::unique_ptr<replication_policy> policy;
-  sequence_number next_sequence{1};
-  std::size_t uncommitted_bytes = 0;
-  log_index held_back; ///< the last entry whose `holds_back_commit` was reported
-
-  /// A request was rejected temporarily, so `backpressure_released` must be signalled later.
-  bool backpressure_active = false;
-
-  std::deque<pending_read> pending_reads;
-  std::optional<raft::read_round> read_round;
-  std::optional<raft::lease_round> lease_round;
-  /// The end of the latest on-demand lease that a quorum of the active configuration has promised.
-  std::optional<instant> promised_lease;
-
-  std::optional<raft::pending_transfer> transfer;
-  bool needs_timestamp = false; ///< a timestamped entry is needed, for example to expire a key
-  /// Set when a transfer starts. timeout_now may be delayed, so leases are unsafe for the rest of the term.
-  bool lease_revoked = false;
-};
 
 /// A partially received snapshot. All its chunks come from the leader of one term.
 struct incoming_snapshot {
@@ -121,8 +39,6 @@ struct incoming_snapshot {
   bool is_complete = false;
   std::shared_ptr<snapshot_reader> reader = nullptr;
 };
-
-// ---- the core
 
 class core {
  public:
@@ -169,8 +85,6 @@ class core {
   /// How long a leader waits for a follower: the longest election timeout, stretched while latency is high.
   duration response_timeout() const { return advisor_.response_timeout(); }
   const leader_fitness& fitness() const { return advisor_.fitness(); }
-  /// The peers whose connection has closed, and that have sent nothing since.
-  const std::set<replica_id>& disconnected() const { return disconnected_; }
   /// Why a configuration change would be rejected now, or null if one is allowed.
   const char* reconfigure_error() const;
 
@@ -208,6 +122,7 @@ class core {
   void truncate_log_after(log_index index);
   bool is_voter() const { return active_configuration().is_voter(self_); }
   bool may_campaign() const;
+  situation situation_now() const;
   void require_role(role_kind expected, std::string_view activity) const;
 
   // election.cpp
@@ -312,6 +227,7 @@ class core {
 
   // membership.cpp
   void on_message(replica_id from, timeout_now& message);
+  void hand_over_if_advised();
   void begin_transfer(replica_id to, because cause);
   void advance_leadership_transfer();
 
@@ -319,7 +235,8 @@ class core {
   options options_;
   std::uint64_t rng_state_;
   leadership_advisor advisor_;
-  std::set<replica_id> disconnected_;
+  std::set<replica_id>
+      disconnected_; ///< the peers whose connection has closed, and that have sent nothing since
   std::vector<replica_id> confirming_; ///< see apply_progress::confirming
 
   hard_state hard_state_;

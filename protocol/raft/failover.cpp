@@ -18,7 +18,7 @@ void core::handle(connection_closed& in) {
   if (!is_enabled || role() != role_kind::follower || known_leader() != in.peer)
     return;
   is_leader_lost_ = true;
-  const auto delay = advisor_.campaign_delay_after_close(*this, now_);
+  const auto delay = advisor_.campaign_delay_after_close(situation_now());
   if (!delay || !may_campaign())
     return;
   election_deadline_ = std::min(election_deadline_, std::max(now_, promised_until_) + *delay);
@@ -30,7 +30,7 @@ void core::handle(connection_closed& in) {
 /// that can send but not receive could postpone the election forever.
 void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& request) {
   if (!is_leader_lost_ || now_ >= sticks_until_ || role() == role_kind::candidate ||
-      !advisor_.should_yield(*this, from, request, now_))
+      !advisor_.should_yield(situation_now(), from, request))
     return;
   if (role() == role_kind::pre_candidate) {
     decide(act::withdraws, from, {.kind = because::rival_campaigns});

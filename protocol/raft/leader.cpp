@@ -131,19 +131,18 @@ void core::leader_step() {
   if (advisor_.wants_latency_probe(now_) && !is_sole_voter())
     leader_state().needs_timestamp = true;
   maybe_append_timestamp();
-  if (const auto stalled = advisor_.check_stall(*this, now_))
+  if (const auto stalled = advisor_.check_stall(situation_now()))
     return step_down({.kind = *stalled});
   if (has_lost_quorum())
     return step_down({.kind = because::quorum_lost, .time = now_ - last_quorum_contact()});
   advance_commit();
   if (role() != role_kind::leader)
     return;
-  if (advisor_.check_backlog(*this, now_)) {
+  if (advisor_.check_backlog(situation_now())) {
     effects_.has_abandoned_backlog = true;
     return step_down({.kind = because::backlog});
   }
-  if (const auto successor = advisor_.choose_successor(*this, now_); successor != no_replica)
-    begin_transfer(successor, because::unfit);
+  hand_over_if_advised();
   advance_leadership_transfer();
   serve_reads();
   replicate();
@@ -376,7 +375,8 @@ instant core::last_quorum_contact() const {
 
 instant core::leader_deadline() const {
   const auto& state = std::get<leader>(role_);
-  auto deadline = std::min(last_quorum_contact() + response_timeout(), advisor_.next_deadline(*this));
+  auto deadline =
+      std::min(last_quorum_contact() + response_timeout(), advisor_.next_deadline(situation_now()));
   if (state.transfer)
     deadline = std::min(deadline, state.transfer->deadline);
   if (state.read_round)

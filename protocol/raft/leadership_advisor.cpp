@@ -1,29 +1,27 @@
 #include "protocol/raft/leadership_advisor.hpp"
 
-#include "protocol/raft/core.hpp"
-#include "protocol/raft/membership_planner.hpp"
-
 #include <algorithm>
 
 namespace troupe::raft {
 
 namespace {
 
-bool is_backlog_mostly_one_entry(const core& leader) {
-  for (auto index = leader.commit_index() + 1; index <= leader.log().last_index(); ++index)
-    if (2 * leader.log().bytes_at(index) > leader.as_leader()->uncommitted_bytes)
+bool is_backlog_mostly_one_entry(const situation& leader) {
+  for (auto index = leader.commit + 1; index <= leader.log.last_index(); ++index)
+    if (2 * leader.log.bytes_at(index) > leader.leading->uncommitted_bytes)
       return true;
   return false;
 }
 
 /// Whether the voters that respond could elect a leader, and commit, without this one.
-bool have_followers_a_quorum(const core& leader, instant now) {
+bool have_followers_a_quorum(const situation& leader) {
   const auto is_responsive_voter = [&](const progress& peer) {
-    return leader.active_configuration().is_voter(peer.id) && !leader.disconnected().contains(peer.id) &&
-           now < std::max(peer.last_contact(), peer.matched_at) + 2 * leader.settings().election_timeout_max;
+    return leader.configuration.is_voter(peer.id) && !leader.disconnected.contains(peer.id) &&
+           leader.now <
+               std::max(peer.last_contact(), peer.matched_at) + 2 * leader.options.election_timeout_max;
   };
-  const auto responsive = std::ranges::count_if(leader.as_leader()->followers, is_responsive_voter);
-  return static_cast<std::size_t>(responsive) >= leader.quorum();
+  const auto responsive = std::ranges::count_if(leader.leading->followers, is_responsive_voter);
+  return static_cast<std::size_t>(responsive) >= leader.quorum;
 }
 
 } // namespace
@@ -45,11 +43,11 @@ void leadership_advisor::on_elected(bool is_transfer, instant now) {
   stalls_.on_elected(now);
 }
 
-void leadership_advisor::on_step_end(const core& replica, instant now) {
-  if (replica.known_leader() == no_replica)
-    backoff_.cancel_commit_sample();
+void leadership_advisor::on_step_end(bool knows_leader, log_index last, log_index commit, instant now) {
+  if (knows_leader)
+    backoff_.track_commit(last, commit, now);
   else
-    backoff_.track_commit(replica.log().last_index(), replica.commit_index(), now);
+    backoff_.cancel_commit_sample();
 }
 
 // ---- timeouts
@@ -66,135 +64,134 @@ duration leadership_advisor::election_timeout(duration drawn, int scale, instant
 }
 
 /// Behind a backlog, the timeout leads to a step-down, and must not grow with the latency that this causes.
-duration leadership_advisor::transfer_timeout(const core& leader, instant now) const {
-  return leader.settings().election_timeout_min *
-         (has_avoidable_backlog(leader, now) ? backoff_.election_scale() : backoff_.replication_scale());
+duration leadership_advisor::transfer_timeout(const situation& leader) const {
+  return leader.options.election_timeout_min *
+         (has_avoidable_backlog(leader) ? backoff_.election_scale() : backoff_.replication_scale());
 }
 
 // ---- when to campaign
 
 /// The followers see a crash at the same moment, and would split the vote. So they take turns.
-std::optional<duration> leadership_advisor::campaign_delay_after_close(const core& follower, instant now) {
-  if (record_leader_disconnect(follower, now) || stalls_.should_defer_campaign(now))
+std::optional<duration> leadership_advisor::campaign_delay_after_close(const situation& follower) {
+  if (record_leader_disconnect(follower) || stalls_.should_defer_campaign(follower.now))
     return std::nullopt;
   constexpr int late_ranks = 20;
-  const auto rank = (campaigns_late(now) ? late_ranks : 0) + (fitness_.must_hand_over ? late_ranks : 0) +
-                    std::ranges::count_if(follower.active_configuration().voters, [&](replica_id voter) {
-                      return voter < follower.self() && voter != follower.known_leader();
+  const auto rank = (campaigns_late(follower.now) ? late_ranks : 0) +
+                    (fitness_.must_hand_over ? late_ranks : 0) +
+                    std::ranges::count_if(follower.configuration.voters, [&](replica_id voter) {
+                      return voter < follower.self && voter != follower.known_leader;
                     });
-  return rank * follower.settings().failover_stagger;
+  return rank * follower.options.failover_stagger;
 }
 
 /// Returns whether the connection is flapping: it has closed recently, and the same leader came back.
-bool leadership_advisor::record_leader_disconnect(const core& follower, instant now) {
+bool leadership_advisor::record_leader_disconnect(const situation& follower) {
   constexpr int quiet_timeouts = 10;
-  const bool is_flapping = flapping_term_ == follower.term() && now < flapping_until_;
-  flapping_term_ = follower.term();
-  flapping_until_ = now + quiet_timeouts * follower.settings().election_timeout_min;
+  const bool is_flapping = flapping_term_ == follower.term && follower.now < flapping_until_;
+  flapping_term_ = follower.term;
+  flapping_until_ = follower.now + quiet_timeouts * follower.options.election_timeout_min;
   return is_flapping;
 }
 
 /// If latency exceeds the stagger, pre-votes cross and all succeed. So the replica with the shorter log or
 /// the higher id withdraws.
-bool leadership_advisor::should_yield(const core& replica, replica_id rival, const pre_vote_request& request,
-                                      instant now) const {
+bool leadership_advisor::should_yield(const situation& replica, replica_id rival,
+                                      const pre_vote_request& request) const {
   const bool has_same_log =
-      request.last_index == replica.log().last_index() && request.last_term == replica.log().last_term();
-  const bool waits_for_others = campaigns_late(now) && replica.role() == role_kind::follower;
-  return replica.active_configuration().is_voter(rival) &&
-         (!has_same_log || rival < replica.self() || waits_for_others);
+      request.last_index == replica.log.last_index() && request.last_term == replica.log.last_term();
+  const bool waits_for_others = campaigns_late(replica.now) && replica.role == role_kind::follower;
+  return replica.configuration.is_voter(rival) && (!has_same_log || rival < replica.self || waits_for_others);
 }
 
 // ---- stalls
 
-std::optional<because> leadership_advisor::check_stall(const core& leader, instant now) {
-  track_storage_stall(leader, now);
-  if (now < stall_deadline(leader))
+std::optional<because> leadership_advisor::check_stall(const situation& leader) {
+  track_storage_stall(leader);
+  if (leader.now < stall_deadline(leader))
     return std::nullopt;
   const auto stalled =
-      now >= storage_deadline(leader) ? because::disk_stalled : because::state_machine_stalled;
+      leader.now >= storage_deadline(leader) ? because::disk_stalled : because::state_machine_stalled;
   if (stalls_.is_enabled())
-    stalls_.on_step_down(now);
+    stalls_.on_step_down(leader.now);
   return stalled;
 }
 
-void leadership_advisor::track_storage_stall(const core& leader, instant now) {
-  const auto stored = leader.stored_index();
-  if (stored == leader.log().last_index() || leader.quorum() == 1) // a sole voter has no successor
+void leadership_advisor::track_storage_stall(const situation& leader) {
+  const auto stored = leader.stored;
+  if (stored == leader.log.last_index() || leader.quorum == 1) // a sole voter has no successor
     tenure_.stalled_since = never;
   else if (tenure_.stalled_since == never || tenure_.stalled_index != stored)
-    tenure_.stalled_since = now;
+    tenure_.stalled_since = leader.now;
   tenure_.stalled_index = stored;
 }
 
-instant leadership_advisor::storage_deadline(const core& leader) const {
+instant leadership_advisor::storage_deadline(const situation& leader) const {
   if (tenure_.stalled_since == never)
     return never;
   // The followers keep committing, and entries cannot be evicted before they are stored.
-  const auto& opts = leader.settings();
-  const bool has_room = leader.log().cached_bytes() <= opts.max_cached_bytes + opts.max_uncommitted_bytes;
+  const auto& opts = leader.options;
+  const bool has_room = leader.log.cached_bytes() <= opts.max_cached_bytes + opts.max_uncommitted_bytes;
   return tenure_.stalled_since +
          std::max(response_timeout(), has_room ? stalls_.threshold() : duration::zero());
 }
 
-instant leadership_advisor::stall_deadline(const core& leader) const {
-  return leader.quorum() == 1 ? never : std::min(storage_deadline(leader), stalls_.state_machine_deadline());
+instant leadership_advisor::stall_deadline(const situation& leader) const {
+  return leader.quorum == 1 ? never : std::min(storage_deadline(leader), stalls_.state_machine_deadline());
 }
 
 // ---- backlogs
 
 /// Stepping down also completes a transfer that the backlog has held up.
-bool leadership_advisor::check_backlog(const core& leader, instant now) {
-  backlog_.track(leader.stored_index(), leader.commit_index(), now);
+bool leadership_advisor::check_backlog(const situation& leader) {
+  backlog_.track(leader.stored, leader.commit, leader.now);
   if (backlog_.deadline() == never)
     return false;
-  const auto& state = *leader.as_leader();
-  bool is_overdue = state.transfer && now >= state.transfer->deadline;
-  if (now >= backlog_.deadline()) {
+  const auto& state = *leader.leading;
+  bool is_overdue = state.transfer && leader.now >= state.transfer->deadline;
+  if (leader.now >= backlog_.deadline()) {
     is_overdue |= backlog_.is_lasting(state.uncommitted_bytes);
-    backlog_.restart(leader.stored_index(), now);
+    backlog_.restart(leader.stored, leader.now);
   }
-  if (!is_overdue || !has_avoidable_backlog(leader, now))
+  if (!is_overdue || !has_avoidable_backlog(leader))
     return false;
-  backlog_.on_step_down(now);
+  backlog_.on_step_down(leader.now);
   return true;
 }
 
-bool leadership_advisor::check_backlog_when_deposed(const core& leader, instant now) {
-  if (!has_avoidable_backlog(leader, now) ||
-      now < backlog_.timed_since() + leader.settings().election_timeout_min)
+bool leadership_advisor::check_backlog_when_deposed(const situation& leader) {
+  if (!has_avoidable_backlog(leader) ||
+      leader.now < backlog_.timed_since() + leader.options.election_timeout_min)
     return false;
-  backlog_.on_step_down(now);
+  backlog_.on_step_down(leader.now);
   return true;
 }
 
 /// Whether this leader has a backlog that another one might not have.
-bool leadership_advisor::has_avoidable_backlog(const core& leader, instant now) const {
-  return backlog_.deadline() != never &&
-         leader.as_leader()->uncommitted_bytes >= backlog_detector::min_bytes &&
-         !is_backlog_mostly_one_entry(leader) && have_followers_a_quorum(leader, now);
+bool leadership_advisor::has_avoidable_backlog(const situation& leader) const {
+  return backlog_.deadline() != never && leader.leading->uncommitted_bytes >= backlog_detector::min_bytes &&
+         !is_backlog_mostly_one_entry(leader) && have_followers_a_quorum(leader);
 }
 
-instant leadership_advisor::next_deadline(const core& leader) const {
+instant leadership_advisor::next_deadline(const situation& leader) const {
   return std::min(stall_deadline(leader), backlog_.deadline());
 }
 
 // ---- fitness
 
 /// An unfit replica may have won because it had the only complete log. It leads until a fit one has that too.
-replica_id leadership_advisor::choose_successor(const core& leader, instant now) {
-  const auto& state = *leader.as_leader();
+bool leadership_advisor::wants_successor(const situation& leader) {
   tenure_.is_stopgap &= fitness_.is_unfit;
-  if (!(tenure_.is_stopgap || fitness_.must_hand_over) || state.transfer ||
-      leader.commit_index() < state.term_start || now < next_handover_at_)
-    return no_replica;
-  const auto successor = pick_transferee(leader, now);
+  return (tenure_.is_stopgap || fitness_.must_hand_over) && !leader.leading->transfer &&
+         leader.commit >= leader.leading->term_start && leader.now >= next_handover_at_;
+}
+
+bool leadership_advisor::approve_successor(const situation& leader, replica_id successor) {
   if (std::ranges::count(fitness_.successors, successor) == 0 ||
-      std::ranges::find(state.followers, successor, &progress::id)->match < leader.commit_index())
-    return no_replica;
+      std::ranges::find(leader.leading->followers, successor, &progress::id)->match < leader.commit)
+    return false;
   constexpr int timeouts_between_attempts = 10; // each attempt holds up the writes
-  next_handover_at_ = now + timeouts_between_attempts * response_timeout();
-  return successor;
+  next_handover_at_ = leader.now + timeouts_between_attempts * response_timeout();
+  return true;
 }
 
 } // namespace troupe::raft

@@ -1,6 +1,7 @@
 // Leadership transfer (thesis 3.10) and single-server membership changes (thesis 4.1 and 4.2).
 
 #include "protocol/raft/core.hpp"
+#include "protocol/raft/membership_planner.hpp"
 
 #include <fmt/format.h>
 
@@ -9,6 +10,14 @@ namespace troupe::raft {
 // ---- leadership transfer
 
 void core::handle(transfer_leadership& in) { begin_transfer(in.to, because::transfer_requested); }
+
+void core::hand_over_if_advised() {
+  if (!advisor_.wants_successor(situation_now()))
+    return;
+  if (const auto successor = pick_transferee(*this, now_);
+      advisor_.approve_successor(situation_now(), successor))
+    begin_transfer(successor, because::unfit);
+}
 
 void core::begin_transfer(replica_id to, because cause) {
   auto* state = std::get_if<leader>(&role_);
@@ -19,7 +28,7 @@ void core::begin_transfer(replica_id to, because cause) {
   if (find_progress(to)->is_unreachable(now_, response_timeout()))
     return reject(fmt::format("cannot transfer leadership to {}: unreachable", to_string(to)));
   // A repeated request does not extend the deadline: writes wait for one election timeout at most.
-  const auto timeout = advisor_.transfer_timeout(*this, now_);
+  const auto timeout = advisor_.transfer_timeout(situation_now());
   const auto deadline = state->transfer ? state->transfer->deadline : now_ + timeout;
   state->transfer = raft::pending_transfer{.transferee = to, .deadline = deadline, .cause = cause};
   state->lease_revoked = true;

@@ -79,10 +79,13 @@ struct propose {
   /// If set, each request is appended at exactly its position after the base, or rejected with all later
   /// ones.
   std::optional<proposal_base> base = std::nullopt;
+  TROUPE_FIELDS("propose", requests, base);
 };
 
 /// Makes the leader append a timestamped no-op, so that keys expire.
-struct advance_time {};
+struct advance_time {
+  TROUPE_FIELDS("advance_time");
+};
 
 /// Reads of another replica, which has asked the leader for a read index.
 struct forwarded_read {
@@ -122,11 +125,13 @@ struct deadline_passed {};
 /// Transfers leadership to another voter (thesis 3.10; implemented in membership.cpp).
 struct transfer_leadership {
   replica_id to;
+  TROUPE_FIELDS("transfer_leadership", to);
 };
 
 /// Changes the configuration by at most one voter (thesis 4.1).
 struct reconfigure {
   raft::configuration configuration;
+  TROUPE_FIELDS("reconfigure", configuration);
 };
 
 /// Compacts the log, given a snapshot as of `last_index`. The last `keep_entries` covered entries are kept. A

@@ -1,8 +1,8 @@
 #pragma once
 // A node that speaks the Redis protocol.
 
-#include "actors/runtime/actor_group.hpp"
-#include "actors/runtime/commit_queue.hpp"
+#include "actors/actor_group.hpp"
+#include "actors/raft_helpers/commit_queue.hpp"
 #include "server/actors/server_hooks.hpp"
 #include "server/actors/server_interfaces.hpp"
 #include "server/resp/running_script.hpp"

@@ -34,12 +34,12 @@ struct effects {
   // ---- for the raft actor
   unsigned commit_credits = 0; ///< each is one `commit_credit`
   std::optional<raft::apply_progress> progress;
-  std::optional<actors::transfer_leadership> transfer;
+  std::optional<raft::transfer_leadership> transfer;
   /// A new origin of log time. It is sent before the proposals, because Raft timestamps them with it.
   std::optional<actors::set_log_clock> log_clock;
   actors::read_requests reads;
   std::optional<raft::renew_lease> lease_renewal;
-  actors::propose proposals;
+  raft::propose proposals;
   bool needs_timestamp = false; ///< a key has expired, and no write may come to advance log time
   std::optional<actors::desired_members> desired_members;
 };

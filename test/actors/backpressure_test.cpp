@@ -1,8 +1,8 @@
 // Backpressure in a multi-threaded replica: mailboxes must stay bounded while the raft actor is stalled.
 
 #include "actors/disk/memory_storage.hpp"
-#include "actors/json/socket_reader.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
+#include "actors/simulator/socket_reader.hpp"
 
 #include "test/support/json_setup.hpp"
 #include "test/support/temp_directory.hpp"
@@ -35,7 +35,7 @@ class packet_simulator {
     std::memcpy(address.sun_path, path_.data(), path_.size());
     REQUIRE(::bind(listener_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
     REQUIRE(::listen(listener_, 1) == 0);
-    transport = json::simulator_socket::unix_socket(io, path_, json::transport_kind::seqpacket);
+    transport = actors::simulator_socket::unix_socket(io, path_, json::transport_kind::seqpacket);
     socket_ = ::accept(listener_, nullptr, nullptr);
     REQUIRE(socket_ >= 0);
   }
@@ -59,7 +59,7 @@ class packet_simulator {
   }
 
   asio::io_context io;
-  std::unique_ptr<json::simulator_socket> transport;
+  std::unique_ptr<actors::simulator_socket> transport;
 
  private:
   temp_directory directory_;
@@ -99,7 +99,7 @@ TEST_CASE("backpressure: mailboxes stay bounded while an actor is stalled, and n
   auto setup = fixture.setup(disk, host, raft);
   setup.after_step = after_step;
   actors::replica replica(system.system(), std::move(setup));
-  json::socket_reader socket_reader(*simulator.transport, replica);
+  actors::socket_reader socket_reader(*simulator.transport, replica);
 
   int sent = 0;
   int replies = 0;
@@ -125,12 +125,13 @@ TEST_CASE("backpressure: mailboxes stay bounded while an actor is stalled, and n
     step(requests);
   CHECK(socket_reader.is_full());
   CHECK(sent < requests);
-  CHECK(max_depth >= json::socket_reader::max_queued);
+  CHECK(max_depth >= actors::socket_reader::max_queued);
 
   release.count_down();
   while (replies < requests)
     step(requests);
-  CHECK(max_depth <= max_fan_out * (json::socket_reader::max_queued + json::socket_reader::max_batch_size));
+  CHECK(max_depth <=
+        max_fan_out * (actors::socket_reader::max_queued + actors::socket_reader::max_batch_size));
   CHECK(stops == 0);
   replica.stop();
   system.system().await_all_actors_done();

@@ -226,7 +226,7 @@ TEST_CASE("raft: a router on another thread is not woken for accepted proposals"
   CHECK(std::holds_alternative<committed>(*std::next(first)));
 
   // A rejection is delivered immediately.
-  fixture.tell(fixture.handles().raft, transfer_leadership{other});
+  fixture.tell(fixture.handles().raft, raft::transfer_leadership{other});
   fixture.take_all();
   fixture.tell(fixture.handles().raft, fixture.proposal("3"));
   CHECK(fixture.take_one<proposal_outcomes>().list.front().reason == raft::reject_reason::transferring);
@@ -394,7 +394,7 @@ TEST_CASE("raft: a leadership transfer revokes the lease before sending timeout_
   fixture.tell(fixture.handles().raft, read_requests{{1}});
   CHECK(fixture.take_one<reads_ready>().list.at(0).until > fixture.now());
   fixture.take_all();
-  fixture.tell(fixture.handles().raft, transfer_leadership{other});
+  fixture.tell(fixture.handles().raft, raft::transfer_leadership{other});
   const auto captured = fixture.take_all();
   REQUIRE(captured.size() == 2);
   CHECK(std::holds_alternative<lease_expired>(captured[0]));
@@ -405,7 +405,7 @@ TEST_CASE("raft: a leadership transfer revokes the lease before sending timeout_
 TEST_CASE("raft: only the first rejected input is logged") {
   raft_fixture fixture;
   fixture.log_lines.clear();
-  fixture.tell(fixture.handles().raft, transfer_leadership{other}, transfer_leadership{other});
+  fixture.tell(fixture.handles().raft, raft::transfer_leadership{other}, raft::transfer_leadership{other});
   CHECK(fixture.log_lines.size() == 1);
 }
 

@@ -66,7 +66,7 @@ struct router_fixture : actor_fixture {
   /// Submits a write and reports it as appended at (index, term).
   void submit_and_append(const client_request& request, std::uint64_t index, std::uint64_t term) {
     submit(request);
-    CHECK(take_one<propose>().requests.at(0) == encode_request(request));
+    CHECK(take_one<raft::propose>().requests.at(0) == encode_request(request));
     accept_proposal(index, term);
   }
 

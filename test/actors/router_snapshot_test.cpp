@@ -70,7 +70,7 @@ TEST_CASE("router: a write that may have been evicted from a snapshot is neither
   fixture.report_leader_contact(other);
   CHECK(fixture.replies().empty());
   fixture.set_leader(self, 3);
-  CHECK(fixture.none_sent<propose>());
+  CHECK(fixture.none_sent<raft::propose>());
   CHECK(fixture.is_idle());
 }
 

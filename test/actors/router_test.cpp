@@ -24,7 +24,7 @@ TEST_CASE("router: submits parked requests on becoming leader") {
   fixture.submit(make_put("1"));
   fixture.submit(make_get("2"));
   fixture.set_leader(self);
-  CHECK(fixture.take_one<propose>().requests == std::vector{encode_request(make_put("1"))});
+  CHECK(fixture.take_one<raft::propose>().requests == std::vector{encode_request(make_put("1"))});
   fixture.take_one<read_requests>();
   CHECK(fixture.replies().empty());
 }
@@ -81,12 +81,12 @@ TEST_CASE("router: a rejected write is parked and retried when backpressure is r
     router_fixture fixture;
     fixture.set_leader(self);
     fixture.submit(make_put("1"));
-    fixture.take<propose>();
+    fixture.take<raft::propose>();
     fixture.reject_proposal(reason);
     CHECK(fixture.take_all().empty());
     CHECK(fixture.actor.parked_count() == 1);
     fixture.tell(fixture.handles().router, backpressure_released{});
-    CHECK(fixture.take_one<propose>().requests.at(0) == encode_request(make_put("1")));
+    CHECK(fixture.take_one<raft::propose>().requests.at(0) == encode_request(make_put("1")));
     CHECK(fixture.actor.parked_count() == 0);
   }
 }
@@ -242,7 +242,7 @@ TEST_CASE("router: duplicates of a pending request share one reply") {
     fixture.set_leader(self);
     fixture.submit_and_append(make_put("1"), 1, 1);
     fixture.submit(make_put("1"));
-    CHECK(fixture.none_sent<propose>());
+    CHECK(fixture.none_sent<raft::propose>());
     fixture.commit({request_entry(make_put("1"), 1, 1)});
     CHECK(fixture.replies() == reply_summaries{"ok 1"});
   }
@@ -264,7 +264,7 @@ TEST_CASE("router: a duplicate of an applied write gets the cached reply and is 
   CHECK(fixture.replies() == reply_summaries{"ok 1"});
   fixture.submit(make_put("1", "second"));
   CHECK(fixture.replies() == reply_summaries{"ok 1"});
-  CHECK(fixture.none_sent<propose>());
+  CHECK(fixture.none_sent<raft::propose>());
   CHECK(fixture.value("k") == "first");
 }
 
@@ -393,7 +393,7 @@ TEST_CASE("router: a write whose entry was overwritten is rerouted") {
     fixture.set_leader(other, 2);
     fixture.set_leader(self, 3);
     fixture.commit({no_op(5, 2), no_op(6, 3)});
-    const auto retried = fixture.take_one<propose>().requests;
+    const auto retried = fixture.take_one<raft::propose>().requests;
     REQUIRE(retried.size() == 2);
     CHECK(retried[0] == encode_request(make_put("1")));
     fixture.accept_proposal(7, 3);
@@ -416,11 +416,11 @@ TEST_CASE("router: a re-elected leader retries no write before it commits an ent
   SUBCASE("the log contains a duplicate") {
     fixture.commit({request_entry(make_put("1"), 6, 2), no_op(7, 3)});
     CHECK(fixture.replies() == reply_summaries{"ok 1"});
-    CHECK(fixture.none_sent<propose>());
+    CHECK(fixture.none_sent<raft::propose>());
   }
   SUBCASE("the log contains no duplicate") {
     fixture.commit({no_op(6, 3)});
-    CHECK(fixture.take_one<propose>().requests.size() == 1);
+    CHECK(fixture.take_one<raft::propose>().requests.size() == 1);
     fixture.accept_proposal(7, 3);
     fixture.commit({request_entry(make_put("1"), 7, 3)});
     CHECK(fixture.replies() == reply_summaries{"ok 1"});
@@ -444,7 +444,7 @@ TEST_CASE("router: a pending write that was applied and evicted is not proposed 
     entries.push_back(request_entry(make_put(fmt::format("later {}", i)), 3 + i, 2));
   fixture.commit(std::move(entries), false);
   fixture.commit({no_op(3 + later, 3)});
-  CHECK(fixture.none_sent<propose>());
+  CHECK(fixture.none_sent<raft::propose>());
   CHECK(fixture.replies() == (later == cache_capacity ? reply_summaries{} : reply_summaries{"ok 1"}));
   CHECK(fixture.is_idle());
 }
@@ -458,7 +458,7 @@ TEST_CASE("router: forwards a flush to Raft after earlier proposals") {
   fixture.run();
   const auto messages = fixture.take_all();
   REQUIRE(messages.size() == 2);
-  CHECK(std::holds_alternative<propose>(messages[0]));
+  CHECK(std::holds_alternative<raft::propose>(messages[0]));
   CHECK(std::holds_alternative<flush>(messages[1]));
   CHECK(fixture.flush_path() == std::vector<std::string_view>{"raft"});
 }
@@ -468,7 +468,7 @@ TEST_CASE("router: a batch of requests reaches Raft as a batch") {
   fixture.set_leader(self, 1);
   fixture.tell(fixture.handles().router,
                client_requests{{make_put("1"), make_get("2"), make_put("1"), make_put("3"), make_get("4")}});
-  const auto proposals = fixture.take_one<propose>().requests;
+  const auto proposals = fixture.take_one<raft::propose>().requests;
   REQUIRE(proposals.size() == 2); // one request was a duplicate
   CHECK(proposals[0] == encode_request(make_put("1")));
   CHECK(proposals[1] == encode_request(make_put("3")));

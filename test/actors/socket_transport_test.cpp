@@ -1,6 +1,6 @@
 // The simulator transport over real sockets. The tests wait with poll() and do not depend on timing.
 
-#include "actors/json/simulator_socket.hpp"
+#include "actors/simulator/simulator_socket.hpp"
 #include "test/support/temp_directory.hpp"
 
 #include <doctest/doctest.h>
@@ -20,6 +20,7 @@
 namespace troupe::test::socket_transport_test {
 
 using namespace troupe::json;
+using actors::simulator_socket;
 namespace asio = boost::asio;
 
 namespace {

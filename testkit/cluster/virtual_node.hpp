@@ -1,8 +1,8 @@
 #pragma once
 // One simulated machine of a virtual_cluster, and the interface to the program that runs on it.
 
+#include "actors/actor_group.hpp"
 #include "actors/disk/memory_storage.hpp"
-#include "actors/runtime/actor_group.hpp"
 #include "testkit/cluster/fiber.hpp"
 #include "testkit/cluster/virtual_clock.hpp"
 #include "testkit/cluster/virtual_disk.hpp"

@@ -171,7 +171,7 @@ class chaos_session {
 
   testkit::chaos::run_result run_with_report(const testkit::chaos::schedule& schedule,
                                              const testkit::chaos::event_logger& logger) {
-    memory_sink buffer;
+    string_sink buffer;
     trace::recorder recorder(buffer);
     auto outcome = subject_.runner(schedule, logger, &recorder);
     recorder.flush();

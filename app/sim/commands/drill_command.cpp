@@ -93,7 +93,7 @@ int run_drill_files(drill_arguments arguments) {
 
 std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::string& command,
                         const std::function<void(trace::recorder&)>& run) {
-  memory_sink buffer;
+  string_sink buffer;
   trace::recorder recorder(buffer);
   run(recorder);
   const trace::header header{.program = std::string(app::version),

@@ -139,7 +139,7 @@ class actor_session {
   std::atomic<std::size_t> failures_ = 0;
   trace::header header_;
   std::optional<trace::file_sink> file_;
-  memory_sink buffer_;
+  string_sink buffer_;
   std::optional<trace::recorder> recorder_;
 };
 

@@ -78,7 +78,7 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
   }
   if (const auto omissions = outcome.recording.describe_omissions(); !omissions.empty())
     add(omissions, {});
-  memory_sink buffer;
+  string_sink buffer;
   trace::recorder recorder(buffer);
   const auto ids =
       outcome.recording.write_trace(recorder, outcome.result.analysis.known, failure,

@@ -16,7 +16,7 @@
 namespace troupe::sim {
 
 /// Buffers all trace records in memory.
-class memory_sink : public trace::sink {
+class string_sink : public trace::sink {
  public:
   void write(std::string_view records) override { records_ += records; }
   const std::string& records() const { return records_; }

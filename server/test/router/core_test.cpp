@@ -28,7 +28,7 @@ struct stepped_leader : router_fixture {
     return step_local(std::move(batch), step_length);
   }
   /// Returns the effects of the step that gets the committed entries.
-  router::effects commit(const actors::propose& proposal) {
+  router::effects commit(const raft::propose& proposal) {
     auto response = append(proposal);
     response.commit.returns_credit = true;
     step_local(std::move(response.outcomes));
@@ -121,7 +121,7 @@ struct small_window : stepped_leader {
 };
 
 TEST_CASE_FIXTURE(small_window, "applying stops at a full response window, and continues with the credit") {
-  actors::propose proposal;
+  raft::propose proposal;
   for (int n = 0; n < 3; ++n) // each message takes half of the window
     proposal.requests.push_back(submit({"PUBLISH c " + std::string(10'000, 'm')}).proposals.requests.at(0));
   const auto before = local().state().applied();

@@ -275,13 +275,13 @@ void router_fixture::act_as_raft(node& from, router::effects& effects) {
     commit({{append_entry(raft::no_op{})}});
 }
 
-void router_fixture::propose(const actors::propose& proposal) {
+void router_fixture::propose(const raft::propose& proposal) {
   auto response = append(proposal);
   post(*leader_, std::move(response.outcomes));
   commit(response.commit);
 }
 
-router_fixture::raft_response router_fixture::append(const actors::propose& proposal) {
+router_fixture::raft_response router_fixture::append(const raft::propose& proposal) {
   const auto& base = proposal.base;
   if (base)
     REQUIRE(base->index == last_entry_->index);

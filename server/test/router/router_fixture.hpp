@@ -84,7 +84,7 @@ class router_fixture {
     actors::committed commit;
   };
   /// Appends to the log, and returns what the leader's router must be told.
-  raft_response append(const actors::propose& proposal);
+  raft_response append(const raft::propose& proposal);
 
   std::vector<std::string> log_lines;  ///< of both nodes
   std::vector<router::effects> yields; ///< what slow scripts have passed to their actor
@@ -112,7 +112,7 @@ class router_fixture {
   void act_as_remote_client(const resp::response_batch& batch);
   raft::entry_ptr append_entry(raft::payload payload, std::optional<wall_time> time = std::nullopt);
   void commit(const actors::committed& entries);
-  void propose(const actors::propose& proposal);
+  void propose(const raft::propose& proposal);
   void release_entry();
   void release_read();
   std::vector<const replication::pending_request*> client_reads() const;

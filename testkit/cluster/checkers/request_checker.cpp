@@ -1,6 +1,6 @@
 #include "testkit/cluster/checkers/request_checker.hpp"
 
-#include "actors/json/socket_reader.hpp"
+#include "actors/simulator/socket_reader.hpp"
 #include "protocol/request_entry.hpp"
 
 #include <fmt/format.h>
@@ -44,7 +44,7 @@ bool request_checker::may_still_commit(const replica_view& replica, const reques
 
 void request_checker::check_mailboxes(replica_id id, const actors::mailbox_depths& queues) const {
   // Each inbound message causes a few more between the actors.
-  constexpr std::size_t max_queued = 4 * json::socket_reader::max_queued;
+  constexpr std::size_t max_queued = 4 * actors::socket_reader::max_queued;
   if (queues.total() > max_queued)
     report_(fmt::format("bounded mailboxes: {} messages are queued in {}", queues.total(), to_string(id)));
 }

@@ -17,10 +17,10 @@
 #include <string>
 #include <vector>
 
-namespace troupe::json {
+namespace troupe::actors {
 
 /// A non-blocking message socket. `send` is thread-safe; all other members must run on the Asio thread.
-class simulator_socket : public transport {
+class simulator_socket : public json::transport {
  public:
   struct counters {
     std::uint64_t wrong_sender = 0; ///< datagrams that did not come from the simulator
@@ -34,17 +34,17 @@ class simulator_socket : public transport {
   /// Connects to a Unix stream or seqpacket socket.
   /// @throws std::system_error containing the path
   static std::unique_ptr<simulator_socket> unix_socket(asio::io_context& io, const std::string& path,
-                                                       transport_kind kind);
+                                                       json::transport_kind kind);
   /// Detects the socket type: tries seqpacket and falls back to stream on EPROTOTYPE.
   /// @throws std::system_error containing the path
   static std::unique_ptr<simulator_socket> unix_socket(asio::io_context& io, const std::string& path);
 
-  transport_kind kind() const { return kind_; }
+  json::transport_kind kind() const { return kind_; }
   int descriptor() { return socket_.native_handle(); }
 
   /// Sends immediately if possible, and queues the remainder in a bounded backlog.
   void send(std::string_view message) override;
-  bool needs_hello() const override { return kind_ == transport_kind::datagram; }
+  bool needs_hello() const override { return kind_ == json::transport_kind::datagram; }
 
   /// Calls `callback` once, when the socket becomes readable or is closed by the peer.
   template <class Callback>
@@ -62,7 +62,7 @@ class simulator_socket : public transport {
   const counters& stats() const { return counters_; }
 
  private:
-  simulator_socket(asio::io_context& io, int descriptor, transport_kind kind);
+  simulator_socket(asio::io_context& io, int descriptor, json::transport_kind kind);
   bool try_write(std::string_view message, std::size_t& written);
   void enqueue(std::string message);
   void await_writable();
@@ -73,7 +73,7 @@ class simulator_socket : public transport {
 
   /// Uses the concrete executor type to avoid the per-message cost of Asio's type-erased default.
   asio::posix::basic_stream_descriptor<asio::io_context::executor_type> socket_;
-  transport_kind kind_;
+  json::transport_kind kind_;
   asio::ip::udp::endpoint simulator_; ///< datagram only
   std::unique_ptr<char[]> input_;     ///< for a stream, also holds a partial message between reads
   std::size_t input_size_ = 0;
@@ -88,4 +88,4 @@ class simulator_socket : public transport {
   std::size_t backlog_bytes_ = 0;
 };
 
-} // namespace troupe::json
+} // namespace troupe::actors

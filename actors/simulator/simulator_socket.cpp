@@ -1,4 +1,4 @@
-#include "actors/json/simulator_socket.hpp"
+#include "actors/simulator/simulator_socket.hpp"
 
 #include <boost/asio/generic/seq_packet_protocol.hpp>
 #include <boost/asio/generic/stream_protocol.hpp>
@@ -14,7 +14,7 @@
 #include <system_error>
 #include <utility>
 
-namespace troupe::json {
+namespace troupe::actors {
 
 namespace {
 
@@ -34,10 +34,10 @@ int connect(asio::io_context& io, const std::string& path) {
 
 // ---- opening
 
-simulator_socket::simulator_socket(asio::io_context& io, int descriptor, transport_kind kind)
+simulator_socket::simulator_socket(asio::io_context& io, int descriptor, json::transport_kind kind)
     : socket_(io, descriptor), kind_(kind) {
   socket_.non_blocking(true);
-  const std::size_t count = kind == transport_kind::stream ? 1 : receive_batch_size;
+  const std::size_t count = kind == json::transport_kind::stream ? 1 : receive_batch_size;
   input_ = std::make_unique_for_overwrite<char[]>(count * buffer_bytes);
   packets_.resize(count);
   iovecs_.resize(count);
@@ -46,7 +46,7 @@ simulator_socket::simulator_socket(asio::io_context& io, int descriptor, transpo
     iovecs_[i] = {&input_[i * buffer_bytes], buffer_bytes};
     packets_[i].msg_hdr.msg_iov = &iovecs_[i];
     packets_[i].msg_hdr.msg_iovlen = 1;
-    if (kind != transport_kind::datagram)
+    if (kind != json::transport_kind::datagram)
       continue;
     packets_[i].msg_hdr.msg_name = senders_[i].data();
     packets_[i].msg_hdr.msg_namelen = static_cast<socklen_t>(senders_[i].capacity());
@@ -60,15 +60,15 @@ std::unique_ptr<simulator_socket> simulator_socket::datagram(asio::io_context& i
   boost::system::error_code ignored;
   socket.set_option(asio::socket_base::receive_buffer_size(4 << 20), ignored);
   std::unique_ptr<simulator_socket> result(
-      new simulator_socket(io, socket.release(), transport_kind::datagram));
+      new simulator_socket(io, socket.release(), json::transport_kind::datagram));
   result->simulator_ = {loopback, port};
   return result;
 }
 
 std::unique_ptr<simulator_socket> simulator_socket::unix_socket(asio::io_context& io, const std::string& path,
-                                                                transport_kind kind) {
+                                                                json::transport_kind kind) {
   try {
-    const int descriptor = kind == transport_kind::stream
+    const int descriptor = kind == json::transport_kind::stream
                                ? connect<asio::generic::stream_protocol>(io, path)
                                : connect<asio::generic::seq_packet_protocol>(io, path);
     return std::unique_ptr<simulator_socket>(new simulator_socket(io, descriptor, kind));
@@ -81,10 +81,10 @@ std::unique_ptr<simulator_socket> simulator_socket::unix_socket(asio::io_context
 std::unique_ptr<simulator_socket> simulator_socket::unix_socket(asio::io_context& io,
                                                                 const std::string& path) {
   try {
-    return unix_socket(io, path, transport_kind::seqpacket);
+    return unix_socket(io, path, json::transport_kind::seqpacket);
   } catch (const std::system_error& error) {
     if (error.code().value() == EPROTOTYPE)
-      return unix_socket(io, path, transport_kind::stream);
+      return unix_socket(io, path, json::transport_kind::stream);
     throw;
   }
 }
@@ -93,7 +93,7 @@ std::unique_ptr<simulator_socket> simulator_socket::unix_socket(asio::io_context
 
 /// Returns false if the write would block, and true if the message was sent or dropped.
 bool simulator_socket::try_write(std::string_view message, std::size_t& written) {
-  const bool addressed = kind_ == transport_kind::datagram;
+  const bool addressed = kind_ == json::transport_kind::datagram;
   while (written < message.size()) {
     const auto bytes = ::sendto(descriptor(), message.data() + written, message.size() - written,
                                 MSG_NOSIGNAL, addressed ? simulator_.data() : nullptr,
@@ -109,13 +109,13 @@ bool simulator_socket::try_write(std::string_view message, std::size_t& written)
 }
 
 void simulator_socket::send(std::string_view message) {
-  if (message.size() > max_message_bytes(kind_)) {
+  if (message.size() > json::max_message_bytes(kind_)) {
     const std::lock_guard lock(mutex_);
     ++counters_.oversized;
     return;
   }
   std::string line;
-  if (kind_ == transport_kind::stream) {
+  if (kind_ == json::transport_kind::stream) {
     line.reserve(message.size() + 1);
     line.append(message).push_back('\n');
     message = line;
@@ -164,7 +164,8 @@ bool simulator_socket::send_backlog() {
 // ---- receiving
 
 bool simulator_socket::receive(std::size_t limit, const std::function<void(std::string_view)>& on_message) {
-  return kind_ == transport_kind::stream ? receive_stream(on_message) : receive_packets(limit, on_message);
+  return kind_ == json::transport_kind::stream ? receive_stream(on_message)
+                                               : receive_packets(limit, on_message);
 }
 
 /// Distinguishes EOF from an empty packet, which both read as zero bytes. A half-close counts as EOF once all
@@ -181,13 +182,13 @@ bool simulator_socket::receive_packets(std::size_t limit,
   const auto max_packets = static_cast<unsigned>(std::min(limit, packets_.size()));
   const int count = ::recvmmsg(descriptor(), packets_.data(), max_packets, 0, nullptr);
   if (count < 0) // UDP is connectionless, so its errors are never fatal
-    return kind_ == transport_kind::datagram || errno == EAGAIN || errno == EINTR;
+    return kind_ == json::transport_kind::datagram || errno == EAGAIN || errno == EINTR;
   bool maybe_eof = false;
   for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i) {
     const auto length = packets_[i].msg_len;
-    if (kind_ == transport_kind::seqpacket && length == 0)
+    if (kind_ == json::transport_kind::seqpacket && length == 0)
       maybe_eof = true;
-    else if (kind_ == transport_kind::datagram && senders_[i] != simulator_)
+    else if (kind_ == json::transport_kind::datagram && senders_[i] != simulator_)
       ++counters_.wrong_sender;
     else
       on_message({&input_[i * buffer_bytes], length});
@@ -220,4 +221,4 @@ bool simulator_socket::receive_stream(const std::function<void(std::string_view)
   return true;
 }
 
-} // namespace troupe::json
+} // namespace troupe::actors

@@ -1,4 +1,4 @@
-#include "actors/runtime/commit_queue.hpp"
+#include "actors/raft_helpers/commit_queue.hpp"
 
 #include <utility>
 

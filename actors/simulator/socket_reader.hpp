@@ -1,8 +1,8 @@
 #pragma once
-#include "actors/json/simulator_socket.hpp"
 #include "actors/replica.hpp"
+#include "actors/simulator/simulator_socket.hpp"
 
-namespace troupe::json {
+namespace troupe::actors {
 
 /// Feeds messages from the socket to a replica, with backpressure. Actor mailboxes are unbounded, and in
 /// threaded mode any actor can lag. Unread messages stay in the socket buffer.
@@ -15,7 +15,7 @@ class socket_reader {
   /// Messages to read before the actors run again. One read from a stream may return more.
   static constexpr std::size_t max_batch_size = 64;
 
-  socket_reader(simulator_socket& socket, actors::replica& replica) : socket_(socket), replica_(replica) {}
+  socket_reader(simulator_socket& socket, replica& receiver) : socket_(socket), replica_(receiver) {}
 
   /// Whether backpressure applies. There is no notification when it ends, so the caller must poll.
   bool is_full() const { return replica_.depths().total() >= max_queued; }
@@ -29,7 +29,7 @@ class socket_reader {
 
  private:
   simulator_socket& socket_;
-  actors::replica& replica_;
+  replica& replica_;
 };
 
-} // namespace troupe::json
+} // namespace troupe::actors

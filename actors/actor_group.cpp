@@ -1,6 +1,8 @@
-#include "actors/runtime/actor_group.hpp"
+#include "actors/actor_group.hpp"
 
 #include "actors/log_store.hpp"
+
+TROUPE_REGISTER_MESSAGE_TYPES(troupe_consensus)
 
 namespace troupe::actors {
 
@@ -40,7 +42,7 @@ actor_group::actor_group(spawner where, std::shared_ptr<consensus_handles> handl
 void actor_group::start() { tell(consensus_->raft, actors::start{}); }
 
 void actor_group::transfer_leadership(replica_id to) {
-  tell(consensus_->raft, actors::transfer_leadership{to});
+  tell(consensus_->raft, raft::transfer_leadership{to});
 }
 
 void actor_group::stop() {

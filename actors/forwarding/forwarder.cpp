@@ -1,4 +1,4 @@
-#include "actors/node/forwarder.hpp"
+#include "actors/forwarding/forwarder.hpp"
 
 #include "protocol/overloaded.hpp"
 

@@ -2,7 +2,7 @@
 // The in-process messages that only the actors of a `troupe::node` exchange. actors/interfaces.hpp says who
 // sends each.
 
-#include "actors/node/forwarder.hpp"
+#include "actors/forwarding/forwarder.hpp"
 #include "actors/state/node_members.hpp"
 #include "protocol/raft/step.hpp"
 

@@ -2,7 +2,7 @@
 // Gets the requests that are submitted at a node to the leader, and their replies back. It has no clock and
 // no socket, so a real node and the in-process cluster run the same code.
 
-#include "actors/node/types.hpp"
+#include "actors/forwarding/reply.hpp"
 #include "protocol/node_messages.hpp"
 
 #include <deque>
