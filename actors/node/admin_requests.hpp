@@ -3,6 +3,7 @@
 // which the forwarder treats like a write, and then waits for more than its reply.
 
 #include "actors/forwarding/forwarder.hpp"
+#include "actors/node/types.hpp"
 #include "actors/state/node_members.hpp"
 
 namespace troupe::actors {
