@@ -1,5 +1,5 @@
-# Builds the tarballs for a tag such as v1.2.3, and attaches them to its release, with their checksums. Then
-# publishes the image of the replica's tools.
+# Builds the tarballs for a tag such as v1.2.3, and attaches them to its release, with their checksums and a
+# recording of the lessons. Then publishes the image of the replica's tools.
 name: release
 on:
   push: {tags: ["v*"]}
@@ -28,8 +28,11 @@ jobs:
         with: {merge-multiple: true}
       # This also fails if the tag is not the version of the programs.
       - run: sha256sum "troupe-${TAG#v}"-linux-{x86_64,aarch64}.tar.gz >SHA256SUMS
+      - run: |
+          mkdir programs && tar -xf "troupe-${TAG#v}-linux-x86_64.tar.gz" -C programs --strip-components=1
+          programs/bin/troupe-sim play --export troupe-lessons.html
       - run: gh release view "$TAG" || gh release create "$TAG" --verify-tag --notes "See CHANGELOG.md."
-      - run: gh release upload "$TAG" --clobber troupe-*.tar.gz SHA256SUMS
+      - run: gh release upload "$TAG" --clobber troupe-*.tar.gz SHA256SUMS troupe-lessons.html
   images:
     needs: publish
     strategy:

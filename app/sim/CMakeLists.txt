@@ -27,7 +27,7 @@ troupe_embed_text(${CMAKE_CURRENT_BINARY_DIR}/lessons.txt lessons.cpp
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/play.html playground_page.cpp
   HEADER app/sim/play/embedded.hpp NAMESPACE troupe::sim FUNCTION playground_page)
 troupe_library(troupe_play_server UNOPTIMIZED
-  SOURCES play/local_server.cpp ${CMAKE_CURRENT_BINARY_DIR}/lessons.cpp ${CMAKE_CURRENT_BINARY_DIR}/playground_page.cpp
+  SOURCES play/line_editor.cpp play/local_server.cpp ${CMAKE_CURRENT_BINARY_DIR}/lessons.cpp ${CMAKE_CURRENT_BINARY_DIR}/playground_page.cpp
   PRIVATE fmt::fmt troupe_boost)
 
 troupe_library(troupe_sim_program PRECOMPILE caf
@@ -44,6 +44,7 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     diagnosis/report.cpp
     diagnosis/text.cpp
     options.cpp
+    play/film.cpp
     play/playground.cpp
     play/prompt.cpp
     program.cpp

@@ -72,7 +72,8 @@ TEST_CASE("troupe-sim drill: labels the output of multiple files and reads stand
   CHECK(result.out.find("\n" + second + ":\n3: elect 1\n") != result.out.npos);
   const auto from_stdin = troupe::test::run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "good.txt"});
   CHECK(from_stdin.status == 0);
-  CHECK(from_stdin.out.ends_with("1 is leader in term 1\nok      -: All is well\n"));
+  CHECK(from_stdin.out.ends_with(
+      "2 voters, a majority, have voted for it (section 5.2).\nok      -: All is well\n"));
 }
 
 TEST_CASE("troupe-sim drill: rejects bad input before running any drill") {
@@ -104,12 +105,22 @@ TEST_CASE("troupe-sim drill: runs each line of a pipe as it arrives, and stops a
   input << "crash leader\nget x\n" << std::flush;
   drill.await_output("answers get x: ok 1");
   CHECK(contains(drill.out(), " is down\n"));
-  CHECK(contains(drill.out(), " is leader in term 2\n"));
+  CHECK(contains(drill.out(), " becomes the leader of term 2: "));
   input << "crash leader\nput x=2\nheal\n\nundo\ncrash leader\n" << std::flush;
   CHECK(drill.wait() == 1);
   CHECK(contains(drill.out(), "put x=2: no reply within 10 s"));
   CHECK(contains(drill.out(), "-:10: crash leader\n  expected: a leader"));
   CHECK(run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "/dev/zero"}).status == 2);
+}
+
+TEST_CASE("troupe-sim play: an export names the line that fails, and spares its input") {
+  const temp_directory dir;
+  const auto path = dir.write("bad.txt", bad);
+  const auto failed = simulator(dir, {"play", "--export", "page.html", path}).finish();
+  CHECK(failed.status == 2);
+  CHECK(contains(failed.err, "bad.txt:4: expect commit 1: 1"));
+  CHECK(simulator(dir, {"play", "--export", path, dir.write("bad.txt", good)}).finish().status == 2);
+  CHECK(file_contents(path) == good);
 }
 
 TEST_CASE("troupe-sim drill: at a prompt, a mistake changes nothing, and the saved drill passes") {
@@ -120,16 +131,17 @@ TEST_CASE("troupe-sim drill: at a prompt, a mistake changes nothing, and the sav
   drill.await_output("drill> ");
   const std::string lines =
       "undo\nstate\nhelp\nstart 3 replicas\nlog leader: 1\ncommit 1: 5\nset replication all\nput "
-      "x=1\nelekt\ncrash 3\ncrash 2 3\nput x=2\nundo\nget x\nsave no/file\nsave saved.txt\nstate\nquit\n";
+      "x=1\nelekt\ncrash 3\ncrash 2 3\nput x=2\nundo\nget x\n\x1B[A\x7Fy\nsave no/file\nsave "
+      "saved.txt\nstate\nquit\n";
   REQUIRE(::write(terminal.get(), lines.data(), lines.size()) == std::ssize(lines));
   CHECK(drill.wait() == 0);
   for (const auto* part :
        {"nothing to undo", "save FILE", "no leader yet", "cannot be committed", "unknown statement",
-        "it is down", "get x: ok 1", "no/file: No such file", "  3: down"})
+        "it is down", "get x: ok 1", "get y: ok (no value)", "no/file: No such file", "  3: down"})
     CHECK_MESSAGE(contains(drill.out(), part), drill.out());
   const auto saved = file_contents(dir / "saved.txt");
-  CHECK(contains(saved, "\nstart 3 replicas\nset replication all\nput x=1\ncrash 3\nget x\n\n"));
-  CHECK(saved.ends_with("expect reply you: ok \"1\"\n"));
+  CHECK(contains(saved, "\nstart 3 replicas\nset replication all\nput x=1\ncrash 3\nget x\nget y\n\n"));
+  CHECK(saved.ends_with("expect reply you: ok \"\"\n"));
   CHECK(run_drill_command(dir, {"saved.txt"}).status == 0);
 }
 

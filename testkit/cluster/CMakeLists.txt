@@ -52,6 +52,7 @@ troupe_library(troupe_drills PRECOMPILE caf
   SOURCES
     drills/deliveries.cpp
     drills/expectations.cpp
+    drills/narration.cpp
     drills/parse_expectation.cpp
     drills/parse_setup.cpp
     drills/parser.cpp

@@ -3,13 +3,15 @@
 #include "app/command_line.hpp"
 #include "app/sim/commands/drill_command.hpp"
 #include "app/sim/play/embedded.hpp"
+#include "app/sim/play/film.hpp"
 #include "app/sim/play/local_server.hpp"
+#include "app/sim/reports/output_files.hpp"
 #include "app/web/report/page.hpp"
 #include "testkit/cluster/drills/session.hpp"
 
 #include <fmt/format.h>
 
-#include <deque>
+#include <charconv>
 #include <sstream>
 
 namespace troupe::sim {
@@ -18,45 +20,15 @@ namespace {
 
 namespace drills = testkit::drills;
 
-/// Of all Raft cores. Five idle replicas take that many in about twenty minutes.
-constexpr std::uint64_t max_played_steps = 30'000;
-constexpr std::size_t max_shown_events = 50;
+constexpr std::size_t max_frames_per_request = 200;
 constexpr auto page_drill_name = "drill";
 
 struct play_arguments {
   std::string file;
+  std::string export_path;
   std::string address = "127.0.0.1";
   std::uint16_t port = 3700;
 };
-
-/// Throws parse_error, also if a statement fails.
-void run_whole(drills::session& played, const std::string& text) {
-  if (const auto failure = played.add(text))
-    drills::throw_error({page_drill_name, failure->line},
-                        fmt::format("{}. Expected: {}; actual: {}", printable(failure->statement),
-                                    printable(failure->expected, 200), printable(failure->actual, 200)));
-}
-
-std::string frame_of(const std::string& text) {
-  std::deque<std::string> events;
-  const auto narrate = [&](const std::string& event) {
-    events.push_front(printable(event, 200));
-    events.resize(std::min(events.size(), max_shown_events));
-  };
-  drills::session played(page_drill_name, {.narrator = narrate, .max_steps = max_played_steps});
-  run_whole(played, text);
-  std::string frame;
-  json::json_writer out(frame);
-  out.object([&] {
-    played.write_state(out);
-    out.member("events", events);
-    out.member("violations", played.violations());
-    out.member("text", played.text());
-    out.member("previous_text", played.previous_text());
-    out.member("saved_text", played.saved_text());
-  });
-  return frame;
-}
 
 std::string timeline_of(const std::string& text) {
   const auto trace = trace_drill(drills::parse(text, page_drill_name), "", [&](trace::recorder& recorder) {
@@ -71,6 +43,17 @@ std::string timeline_of(const std::string& text) {
   return page.str();
 }
 
+/// Parses `POST /frames/FIRST`.
+std::optional<std::size_t> first_frame_of(std::string_view route) {
+  constexpr std::string_view prefix = "POST /frames/";
+  std::size_t first = 0;
+  const auto* const end = route.data() + route.size();
+  if (!route.starts_with(prefix) ||
+      std::from_chars(route.data() + prefix.size(), end, first) != std::from_chars_result{end, {}})
+    return std::nullopt;
+  return first;
+}
+
 http_response answer_page(const std::string& first_drill, const std::string& route,
                           const std::string& body) try {
   if (route == "GET /")
@@ -80,12 +63,23 @@ http_response answer_page(const std::string& first_drill, const std::string& rou
   if (route == "GET /lessons")
     return {200, std::string(lesson_texts())};
   if (route == "POST /frame")
-    return {200, frame_of(body), "application/json"};
+    return {200, film_of(page_drill_name, body, std::nullopt, 1), "application/json"};
+  if (const auto first = first_frame_of(route))
+    return {200, film_of(page_drill_name, body, first, max_frames_per_request), "application/json"};
   if (route == "POST /timeline")
     return {200, timeline_of(body), "text/html"};
   return {404, "There is no such page.\n"};
 } catch (const drills::parse_error& error) {
   return {422, error.what()};
+}
+
+void export_recording(const play_arguments& arguments) {
+  reject_stdout(arguments.export_path, "recording");
+  app::reject_overwriting_input(arguments.export_path, {arguments.file});
+  write_file(arguments.export_path, arguments.file.empty()
+                                        ? recording_of_lessons()
+                                        : recording_of(arguments.file, drills::read_file(arguments.file)));
+  fmt::print("wrote {}\n", arguments.export_path);
 }
 
 void serve_playground(const play_arguments& arguments) {
@@ -114,7 +108,15 @@ void add_play_command(CLI::App& app) {
   command
       ->add_option("--bind", arguments->address, "The IPv4 address on which to listen. There is no password")
       ->capture_default_str();
-  command->callback([arguments] { serve_playground(*arguments); });
+  const auto* const exports =
+      command
+          ->add_option("--export", arguments->export_path,
+                       "Write a page that plays the drill, or else all lessons, without this program")
+          ->type_name("FILE")
+          ->excludes("--port")
+          ->excludes("--bind");
+  command->callback(
+      [arguments, exports] { *exports ? export_recording(*arguments) : serve_playground(*arguments); });
 }
 
 } // namespace troupe::sim

@@ -1,5 +1,6 @@
 #include "app/sim/play/prompt.hpp"
 
+#include "app/sim/play/line_editor.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/cluster/drills/session.hpp"
@@ -7,7 +8,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <csignal>
 #include <cstdio>
 #include <iomanip>
 #include <sstream>
@@ -32,7 +32,7 @@ docs/drills.md has all statements. Commands:
   list                                shows the drill so far
   undo                                takes back the last line
   save FILE                           writes the drill, with expectations of its final state
-  help, quit
+  help, quit                          Up and Down recall earlier lines
 )";
 
 /// Returns a line with its newline, or "" at the end. An endless line is cut where the parser rejects it.
@@ -43,24 +43,16 @@ std::string read_input_line() {
   return line;
 }
 
-/// Ctrl-C discards the line, as in a shell, and not the drill.
-std::string read_at_prompt() {
-  static constexpr std::string_view new_prompt = "\n(\"quit\" or Ctrl-D ends the drill)\ndrill> ";
-  const auto handler = std::signal(
-      SIGINT, [](int) { std::ignore = ::write(STDOUT_FILENO, new_prompt.data(), new_prompt.size()); });
-  fmt::print("drill> ");
-  std::fflush(stdout);
-  auto line = read_input_line();
-  std::signal(SIGINT, handler);
-  return line;
-}
-
 class drill_prompt {
  public:
   explicit drill_prompt(bool verbose) {
-    (verbose ? options_.logger : options_.narrator) = [this](const std::string& line) {
-      events_ += line + '\n';
-    };
+    if (verbose)
+      options_.logger = [this](const std::string& line) { events_ += line + '\n'; };
+    else
+      options_.narrator = [this](const drills::narration& event) {
+        if (!event.is_detail)
+          events_ += fmt::format("{:7.3f} s  {}\n", in_seconds(event.time), event.text);
+      };
     replay();
   }
 
@@ -69,7 +61,7 @@ class drill_prompt {
       fmt::print("Begin with \"start 3 replicas\" and \"put x=1\", or type \"help\".\n");
     for (bool goes_on = true; goes_on;) {
       std::fflush(stdout);
-      const auto line = is_terminal_ ? read_at_prompt() : read_input_line();
+      const auto line = is_terminal_ ? editor_.read("drill> ") : read_input_line();
       goes_on = !line.empty() && (is_terminal_ ? try_line(line) : run_line(line));
     }
     if (is_terminal_)
@@ -163,6 +155,7 @@ class drill_prompt {
   }
 
   const bool is_terminal_ = ::isatty(STDIN_FILENO) == 1;
+  line_editor editor_;
   drills::run_options options_;
   std::vector<std::string> lines_;
   std::string events_;                  ///< of the current statement, which may still fail

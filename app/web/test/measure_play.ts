@@ -1,7 +1,7 @@
 // Measures the time from a click in the playground until its result is drawn.
 
 import { openBrowser, openPage } from "./browser";
-import { click, screen, startLesson, startPlayground } from "./playground";
+import { click, lessons, screen, startLesson, startPlayground } from "./playground";
 
 const [browser, playground] = await Promise.all([openBrowser(), startPlayground()]);
 const { page } = await openPage(browser, playground.url, screen);
@@ -21,9 +21,16 @@ function report(name: string, times: number[]): void {
 }
 
 const inLessons: number[] = [];
-for (let lesson = 1; lesson <= 6; ++lesson)
+for (let lesson = 1; lesson <= lessons.length; ++lesson)
   for (await startLesson(page, lesson); await page.isVisible("#next"); ) inLessons.push(await timeOf("#next"));
-report("in a lesson", inLessons);
+report("the next step of a lesson", inLessons);
+
+const byHand: number[] = [];
+for (let lesson = 1; lesson <= lessons.length; ++lesson) {
+  await startLesson(page, lesson, 2);
+  for (const button of ["#put", "#step", "#step", "#power", "#run"]) byHand.push(await timeOf(button));
+}
+report("an action of your own in a lesson", byHand);
 
 await page.fill("#text", `start 5 replicas\nset replication all\n${"put x=1\nstep 10\ncut leader from all\nrun 3 s\nheal\nget x\ncrash 1\nrestart 1\n".repeat(25)}`);
 await click(page, "#reload");

@@ -2,13 +2,17 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text as readAll } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
-import { openBrowser, openPage, text } from "./browser";
-import { click, screen, settle, simulator, startLesson, startPlayground, type } from "./playground";
+import { stagesOf } from "../src/play/text";
+import { isInSight, openBrowser, openPage, text } from "./browser";
+import { withMouse } from "./mouse";
+import { click, lessons, screen, settle, simulator, startLesson, startPlayground, type } from "./playground";
 
 let browser: Browser;
 let program: Awaited<ReturnType<typeof startPlayground>>;
@@ -28,6 +32,12 @@ function pageTest(name: string, body: (page: Page) => Promise<void>): void {
 
 const drillOf = (page: Page) => page.inputValue("#text");
 const leaders = (page: Page) => page.locator(".replica.leader .number").allTextContents();
+
+async function load(page: Page, drill: string): Promise<void> {
+  await page.fill("#text", drill);
+  await click(page, "#reload");
+  assert.ok(await page.isHidden("#error"), await text(page, "#error"));
+}
 
 async function save(page: Page): Promise<string> {
   const [download] = await Promise.all([page.waitForEvent("download"), click(page, "#save")]);
@@ -51,18 +61,18 @@ pageTest("a value survives a failover", async (page) => {
 
 pageTest("a partition loses a write that was not acknowledged", async (page) => {
   await click(page, "#put");
-  assert.match(await text(page, "#requests"), /not in any log$/);
+  assert.match(await text(page, "#requests"), /waiting: it is in no log now/);
   await click(page, "#back", "#run", ".replica.leader", "#isolate", "#put");
   assert.equal(await page.locator("line.cut").count(), 8);
-  assert.match(await text(page, "#requests"), /no replyin 1 of 5 logs, not committed/);
+  assert.match(await text(page, "#requests"), /no replyin 1 of 5 logs, not known to be committed/);
   await click(page, "#run", "#heal", "#run");
   assert.match(await text(page, "#requests"), /lost from every log. That is allowed/);
-  assert.match(await text(page, "#events"), /discards the end of its log/);
+  assert.match(await text(page, "#events"), /discards its entries from index 2 on: the leader's entry 2 is from term 2/);
   assert.match(await save(page), /expect value "x" at 1 2 3 4 5: ""/);
 });
 
 pageTest("figure 8 can be left for its case (e), and resumed", async (page) => {
-  await startLesson(page, 5, 3);
+  await startLesson(page, 5, 5);
   assert.equal(await page.locator('.entry:not(.committed):has-text("x=1")').count(), 4);
   await click(page, "#run");
   assert.match(await text(page, "#requests"), /ok, from 1committed/);
@@ -72,7 +82,7 @@ pageTest("figure 8 can be left for its case (e), and resumed", async (page) => {
 });
 
 pageTest("each step of each lesson has a caption, and can be saved", async (page) => {
-  for (let lesson = 1; lesson <= 6; ++lesson) {
+  for (let lesson = 1; lesson <= lessons.length; ++lesson) {
     await startLesson(page, lesson);
     while (await page.isVisible("#next")) {
       await click(page, "#next");
@@ -100,24 +110,32 @@ pageTest("the keyboard handles one message, and the timeline shows its hops", as
 pageTest("a thousand random actions cause no error, and going back restores each state", async (page) => {
   const seed = Number(process.env.TROUPE_SEED ?? 1);
   await page.exposeFunction("checkSaved", async () => void (await save(page)));
-  const { changes, failures } = await page.evaluate(async (random) => {
+  const { changes, lost, failures } = await page.evaluate(async (random) => {
     const pick = <T>(all: ArrayLike<T>) => all[(random = (random * 48271) % 0x7fffffff) % all.length];
     const at = (selector: string) => document.querySelector<HTMLInputElement>(selector)!;
-    const state = () => at("#text").value + ["#ring", "#logs", "#requests", "#events", "#time"].map((id) => at(id).textContent).join();
+    const state = () => at("#text").value + ["#ring", "#logs", "#requests", "#events", "#notes", "#time"].map((id) => at(id).textContent).join();
     const press = async (target: Element) => {
       target.dispatchEvent(new MouseEvent("click"));
       while (document.body.ariaBusy === "true") await new Promise((done) => setTimeout(done));
     };
-    const kinds = ["#step", "#step", "#run", "#heal", ".replica", "#put, #get", "#process button", "#links button, .link", "#messages button", "#requests button"];
-    const result = { changes: 0, failures: [] as string[] };
+    const kinds = ["#step", "#step", "#run", "#heal", ".replica", "#put, #get", "#process button", "#links button, .link", "#messages button", "#requests button", "#membership button", "#wait"];
+    // The requests are listed newest first. A wiped disk may change any fate, and so may a client that asks again.
+    const fates = () => [...document.querySelectorAll("#requests .hint")].map((fate) => /^(lost|committed)/.exec(fate.textContent!)?.[0]).reverse();
+    const result = { changes: 0, lost: 0, failures: [] as string[] };
     for (let round = 0; round < 10; ++round) {
       const states: string[] = [];
+      let isWiped = false;
       for (let actions = 0; actions < 100; ) {
         const target = pick(document.querySelectorAll(`:is(${pick(kinds)}):not(:disabled)`));
-        if (!target) continue;
-        const [earlier, drill] = [state(), at("#text").value];
+        if (!target || (target.id === "wipe" && round % 3 > 0)) continue;
+        const [earlier, drill, earlierFates] = [state(), at("#text").value, fates()];
+        const retried = target.id.startsWith("follow-") ? earlierFates.length - 1 - Number(target.id.slice(7)) : -1;
         await press(target);
         ++actions;
+        isWiped ||= target.id === "wipe";
+        result.lost += fates().filter((fate) => fate === "lost").length;
+        if (!isWiped && earlierFates.some((fate, i) => fate && i !== retried && fates()[i] !== fate ))
+          result.failures.push(`a fate has changed: ${earlierFates} to ${fates()}\n${at("#text").value}`);
         if (at("#text").value !== drill) states.push(earlier);
         if (!at("#error").hidden && !at("#error").textContent!.includes("; actual: ")) result.failures.push(`${at("#error").textContent}\n${drill}`);
       }
@@ -132,6 +150,7 @@ pageTest("a thousand random actions cause no error, and going back restores each
   }, seed);
   assert.deepEqual(failures, [], `TROUPE_SEED=${seed}`);
   assert.ok(changes > 700);
+  assert.ok(lost > 0, "no request was ever called lost");
 });
 
 pageTest("markup stays text, a mistake changes nothing, and tabs are independent", async (page) => {
@@ -153,6 +172,179 @@ pageTest("markup stays text, a mistake changes nothing, and tabs are independent
   assert.equal(await page.locator(".replica").count(), 9);
   await page.frameLocator("#timeline").locator("body[data-ready]").waitFor();
   for (const frame of page.frames()) assert.equal(await frame.locator("img").count(), 0);
+});
+
+pageTest("after a crash of the leader, a follower that is timed out wins; beside a live one, it is told why not", async (page) => {
+  for (let seed = 1; seed <= 40; ++seed) {
+    await load(page, `start 5 replicas\nseed ${seed}\nset replication all\nrun 3 s\ncrash leader\n`);
+    const follower = await page.locator(".replica.follower .number").nth(seed % 4).textContent();
+    await click(page, `#replica-${follower}`, "#timeout", "#deliver-all");
+    assert.deepEqual(await leaders(page), [follower], `seed ${seed}`);
+  }
+  await click(page, ".replica.follower", "#timeout");
+  await withMouse(page, "deliver pre_vote_request");
+  assert.match(await text(page, "#notes"), /sticks to its leader/);
+  await click(page, '#messages button:has-text("(no)")');
+  assert.match(await text(page, "#fields"), /refuses \d its pre-vote: it heard from a leader only .* ago \(thesis 4.2.3\)/);
+});
+
+pageTest("each event of each lesson has a reason and its source, and each difference from the paper has one note", async (page) => {
+  const notes = new Set<string>();
+  for (let lesson = 1; lesson <= lessons.length; ++lesson) {
+    const own: string[] = [];
+    for (await startLesson(page, lesson); ; await click(page, "#next")) {
+      for (const event of await page.locator("#events .fresh").allTextContents()) assert.match(event, /: .+ \((sections?|thesis|figure) \d[^)]*\)\.$|rejects: /);
+      own.push(...(await page.locator("#notes p").allTextContents()));
+      if (await page.isHidden("#next")) break;
+    }
+    assert.equal(new Set(own).size, own.length);
+    for (const note of own) notes.add(note);
+  }
+  await load(page, "start 3 replicas\nelect 1\ndeliver all\n");
+  await click(page, "#replica-1", "#isolate", "#run");
+  assert.match(await text(page, "#notes"), /check-quorum/);
+  assert.equal(notes.size, 4);
+});
+
+pageTest("the page draws votes, election timeouts, next and match indexes, and the entries of an append", async (page) => {
+  await startLesson(page, 3, 3);
+  const votes = (replica: number) => page.locator(`#replica-${replica} .vote title`).allTextContents();
+  assert.deepEqual(await votes(1), ["1: granted", "2: refused", "3: granted", "4: refused", "5: pending"]);
+  const timeouts = (await page.locator(".candidate .time").allTextContents()).map(parseFloat);
+  assert.ok(timeouts[0] !== timeouts[1] && timeouts.every((seconds) => seconds >= 1 && seconds <= 1.6), String(timeouts));
+  await startLesson(page, 2, 4);
+  assert.deepEqual(await page.locator(".follower .match-index").allTextContents(), ["2", "1"]);
+  assert.deepEqual(await page.locator(".follower .next-index").allTextContents(), ["3", "3"]);
+  const centre = async (selector: string) => page.locator(selector).last().evaluate((e) => Math.round(e.getBoundingClientRect().x + e.getBoundingClientRect().width / 2));
+  assert.equal(await centre(".follower .match"), await centre(".follower .entry"));
+  await click(page, '#messages button:has-text("append_request")');
+  assert.match(await text(page, "#fields"), /Entry 2 of term 1: put x=1/);
+});
+
+pageTest("the page draws snapshots, learners and removed replicas", async (page) => {
+  await startLesson(page, 7, 1);
+  assert.equal(await page.locator("#logs .snapshot").count(), 2);
+  assert.match(await text(page, "#events"), /1 takes a snapshot up to index 2/);
+  await startLesson(page, 8, 1);
+  assert.match(await text(page, "#replica-4.learner"), /learner/);
+  await click(page, ...Array<string>(4).fill("#next"));
+  assert.match(await text(page, "#replica-2.none"), /no member/);
+  assert.match(await text(page, "#logs .leader .log"), /add 4.*promote 4.*remove 2/);
+  await type(page, "add 5 at leader");
+  assert.match(await text(page, "#error"), /begin with "start 5 replicas" and "voters 1..4"/);
+});
+
+pageTest("a put that a router still holds is not called lost", async (page) => {
+  await load(page, "start 3 replicas\nrun 3 s\nelect 2\nclient A puts x=3 at 1\ndeliver append_request from 2 to 1\n");
+  assert.match(await text(page, "#requests"), /waiting/);
+  for (const statement of ["crash 2", "elect 1", "run 3 s"]) await type(page, statement);
+  assert.match(await text(page, "#requests"), /okcommitted$/);
+});
+
+pageTest("each lesson can be repeated with the mouse", async (page) => {
+  const state = async () => (await Promise.all(["#ring", "#logs", "#requests"].map((id) => text(page, id)))).join("\n");
+  for (const [i, lesson] of lessons.entries()) {
+    await startLesson(page, i + 1, stagesOf(lesson).length - 1);
+    const expected = await state();
+    await startLesson(page, i + 1);
+    for (const line of lesson.slice(stagesOf(lesson)[0].length).split("\n")) if (/^(?!expect)\w/.test(line)) await withMouse(page, line);
+    assert.match(await text(page, "#caption"), /You have left the lesson/);
+    assert.equal(await state(), expected, `lesson ${i + 1}`);
+  }
+});
+
+pageTest("a step of a lesson is animated, and the slider moves through the run", async (page) => {
+  await startLesson(page, 4, 1);
+  await page.emulateMedia({ reducedMotion: "no-preference" });
+  await page.selectOption("#speed", "250");
+  await click(page, "#next");
+  assert.equal(await text(page, "#replica-3 text >> nth=1"), "pre-candidate");
+  assert.ok(await page.evaluate(() => document.getAnimations().length > 0));
+  await page.waitForSelector("#replica-3.candidate");
+  await page.waitForSelector('#requests :text-is("committed") >> nth=1');
+  await page.waitForSelector('#play:has-text("Play")');
+  assert.match(await text(page, "#caption"), /\(3\/5\)/);
+
+  const slide = (key: string) => page.press("#slider", key).then(() => settle(page));
+  await slide("End");
+  assert.match(await text(page, "#caption"), /\(5\/5\)/);
+  await slide("Home");
+  assert.deepEqual(await leaders(page), []);
+  await load(page, "start 3 replicas\nstep 300\n");
+  const end = await text(page, "#time");
+  await slide("Home");
+  await slide("ArrowRight");
+  await slide("ArrowRight");
+  await click(page, "#replica-3", "#power");
+  assert.equal(await drillOf(page), "start 3 replicas\nstep 2\ncrash 3\n");
+  await click(page, "#back");
+  await slide("End");
+  assert.equal(await text(page, "#time"), end);
+});
+
+pageTest("there is help, Up recalls a statement, and the right arrow goes on in a lesson", async (page) => {
+  await type(page, "help");
+  assert.ok((await page.isVisible("#help")) && (await page.isHidden("#error")));
+  await page.keyboard.press("Escape");
+  await type(page, "crash 2");
+  await page.press("#statement", "ArrowUp");
+  assert.equal(await page.inputValue("#statement"), "crash 2");
+  await page.focus("#start");
+  await startLesson(page, 2);
+  await page.keyboard.press("ArrowRight");
+  await settle(page);
+  assert.match(await text(page, "#caption"), /^The life of a put \(2\//);
+});
+
+pageTest("nothing scrolls sideways, figure 7 is whole, and a large screen gets large logs", async (page) => {
+  const figure7 = readFileSync("../../test/drills/figure-7.txt", "utf8");
+  const overflowing = () => page.evaluate(() => [document.documentElement, ...document.querySelectorAll("body, header, #logs, #events, #messages, #requests, #caption, #controls, aside")]
+    .filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => e.id || e.tagName));
+  for (const [width, height] of [[1024, 768], [683, 384], [512, 384], [960, 540]]) { // the last three are zoomed to 200 %
+    await page.setViewportSize({ width, height });
+    for (const drill of [figure7, "start 9 replicas\nput x=1\npropose 80 at leader\nstep 3\n", ...lessons]) {
+      await load(page, drill);
+      assert.deepEqual(await overflowing(), [], `${width}: ${drill.slice(0, 30)}`);
+    }
+  }
+  const entryHeight = async (size: typeof screen) => {
+    await page.setViewportSize(size);
+    await load(page, figure7.slice(0, figure7.indexOf("deliver all")));
+    assert.equal(await page.locator(".entry").count(), 11 + 9 + 4 + 11 + 12 + 7 + 11);
+    for (const selector of ["#logs .row:nth-child(6) .entry", "#logs .entry", "#logs .next"]) assert.ok(await isInSight(page, selector), selector);
+    return (await page.locator(".entry").first().boundingBox())!.height;
+  };
+  assert.ok((await entryHeight({ width: 1920, height: 1080 })) > 1.35 * (await entryHeight(screen)));
+});
+
+test("an exported file plays the lessons, or a drill, without the program or a network", async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "troupe-recording-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const open = async (...drill: string[]) => {
+    const file = join(folder, `page-${drill.length}.html`);
+    assert.equal(spawnSync(simulator, ["play", "--export", file, ...drill]).status, 0);
+    return { ...(await openPage(browser, `file://${file}`, screen)), bytes: statSync(file).size };
+  };
+  const { page, errors, requests, bytes } = await open();
+  assert.ok(bytes <= 2_000_000, `${bytes} bytes`);
+  assert.match(await page.innerText("#banner"), /This is a recording/);
+  assert.ok(await page.isHidden("#controls"));
+  for (const [i, lesson] of lessons.entries()) {
+    await startLesson(page, i + 1, stagesOf(lesson).length - 1);
+    assert.ok((await page.isHidden("#next")) && (await page.isHidden("#error")));
+  }
+  await startLesson(page, 5, 5);
+  assert.match(await text(page, "#caption"), /Yet 1 does not commit it/);
+  assert.match(await text(page, "#events"), /1 does not commit entry 2 yet: .*\(section 5.4.2\)/);
+  await page.press("#slider", "Home");
+  await settle(page);
+  assert.match(await text(page, "#caption"), /\(1\/8\)/);
+  assert.deepEqual([errors, requests], [[], [page.url()]]);
+
+  writeFileSync(join(folder, "own.txt"), '# </script>\r\nstart 3 replicas\nput x="</script><img src=x>"');
+  const own = await open(join(folder, "own.txt"));
+  assert.match(await text(own.page, "#logs"), /<img src=x>/);
+  assert.deepEqual([own.errors, await own.page.locator("img").count()], [[], 0]);
 });
 
 test("the page keeps its text while the program is stopped", async (context) => {

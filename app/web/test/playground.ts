@@ -2,11 +2,13 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { programs } from "./reports";
 
 export const simulator = join(programs, "troupe-sim");
+export const lessons = readdirSync("../sim/play/lessons").sort().map((name) => readFileSync(`../sim/play/lessons/${name}`, "utf8"));
 export const screen = { width: 1366, height: 768 };
 
 export async function startPlayground(port = "0", ...args: string[]) {

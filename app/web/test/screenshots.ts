@@ -3,7 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { openBrowser, openPage, press } from "./browser";
-import { screen, startLesson, startPlayground, type } from "./playground";
+import { screen, startLesson, startPlayground } from "./playground";
 import { pageOfFailure, runScenario, withWrongEntry } from "./reports";
 
 const folder = process.argv[2];
@@ -13,8 +13,7 @@ const size = { width: 1366, height: 720 };
 
 const playground = await startPlayground();
 const lesson = await openPage(browser, playground.url, screen);
-await startLesson(lesson.page, 4, 2);
-await type(lesson.page, "client C puts y=4 at 3");
+await startLesson(lesson.page, 5, 5);
 await lesson.page.screenshot({ path: join(folder, "playground.png") });
 await playground.stop();
 

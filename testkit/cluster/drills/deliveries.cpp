@@ -20,6 +20,8 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
     return;
   if (is_client(to))
     return on_reply(from, to, *envelope);
+  if (is_client(from) && cluster_.running(to))
+    unanswered_[{envelope->mid.value_or(""), to}] = cluster_.incarnation(to);
   if (is_client(from))
     return log_event(
         fmt::format("client -> {}  {} {}", format_id(to), envelope->type, envelope->mid.value_or("")));
@@ -27,6 +29,8 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
   if (!message) // called from an actor, so must not throw; a statement that needs the message fails later
     return;
   sent_.push_back({from, to, std::move(*message)});
+  if (options_.narrator)
+    narrate_message(sent_.back(), status);
   log_event(fmt::format("{} -> {}  {}{}", format_id(from), format_id(to), describe(sent_.back().message),
                         status == delivery_status::partitioned ? "  (lost: the link is cut)" : ""));
 }
@@ -64,8 +68,8 @@ void runner::on_reply(replica_id from, replica_id, const json::envelope& reply) 
   auto& replies = replies_[reply.mid.value_or("")];
   const bool is_repeat = reply.kind == json::message_kind::ok && std::ranges::count(replies, text) > 0;
   if (const auto* request = cluster_.find_request(reply.mid.value_or("")))
-    narrate(fmt::format("{} {} {}: {}{}", number_of(from), is_repeat ? "repeats the answer to" : "answers",
-                        describe_request(*request), text, text.ends_with(' ') ? "(no value)" : ""));
+    narrate_reply(from, *request, text, is_repeat);
+  unanswered_.erase({reply.mid.value_or(""), from});
   if (!is_repeat)
     repliers_[reply.mid.value_or("")] = from;
   replies.push_back(std::move(text));
@@ -158,11 +162,17 @@ void runner::deliver_in_flight(const message_filter& filter, bool backwards) {
 }
 
 void runner::deliver_until_quiescent(const message_filter& filter, bool backwards) {
+  std::uint64_t end_of_wave = 0; // the messages that were in flight together are drawn together
   for (std::size_t i = 0; i < max_deliveries; ++i) {
     const auto found = find(filter, true);
     if (found.empty())
       return;
-    deliver_message(take(backwards ? found.back() : found.front()));
+    const auto number = backwards ? found.back() : found.front();
+    if (number > end_of_wave) {
+      mark_moment();
+      end_of_wave = found.back();
+    }
+    deliver_message(take(number));
     if (filter.pick != pick_mode::all)
       return;
   }

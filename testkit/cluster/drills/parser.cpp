@@ -322,8 +322,12 @@ replica_id reader::replica() {
     return leader_;
   }
   const auto value = number("a replica number", 0, UINT64_MAX);
-  if (value < 1 || value > replicas_)
-    throw_error(fmt::format("there is no replica {}: they are numbered from 1 to {}", value, replicas_));
+  if (value < 1 || value > replicas_) {
+    const auto remedy = fmt::format(R"(. To add it later, begin with "start {} replicas" and "voters 1..{}")",
+                                    value, replicas_);
+    throw_error(fmt::format("there is no replica {}: they are numbered from 1 to {}{}", value, replicas_,
+                            value > 0 && value <= max_replicas ? remedy : ""));
+  }
   return {static_cast<std::uint16_t>(value - 1)};
 }
 

@@ -24,9 +24,30 @@ std::string describe(const failure& error, const std::string& file_name);
 /// Receives one line per event: statements, messages and role changes.
 using event_logger = std::function<void(const std::string&)>;
 
+/// An event, as a person would tell it.
+struct narration {
+  duration time{0}; ///< since the start
+  std::string text;
+  std::string reason = {}; ///< empty if the text has it
+  /// The name of a difference from the Raft paper, if this is the first event that shows it.
+  std::string_view difference = {};
+  bool is_detail = false; ///< it is no reply, crash, truncation or change of the leadership
+};
+
+/// A state that is worth drawing. The first is the one before all statements. Further statements only add
+/// more.
+struct moment {
+  std::size_t line = 0; ///< of the statement; 0 for the first
+  bool is_end = true;   ///< of that statement
+  /// Within a statement: another one that would end at this moment, or at this time. Empty if there is none.
+  std::string shortened_statement = {};
+};
+
 struct run_options {
   event_logger logger = nullptr;
-  event_logger narrator = nullptr; ///< gets only the replies, and the changes of role
+  std::function<void(const narration&)> narrator = nullptr;
+  /// Needs a narrator. It may inspect the session, but check its `violations` only at the end of a statement.
+  std::function<void(const moment&)> on_moment = nullptr;
   trace::recorder* recorder = nullptr;
   std::uint64_t max_steps = UINT64_MAX; ///< of all Raft cores; the statement that exceeds it fails
 };

@@ -59,7 +59,9 @@ runner::runner(const parsed_drill& parsed, run_options options)
   for (const auto& entry : parsed.setup.entries)
     last_request_[entry.client] =
         cluster_.register_request(entry.write, clients_.id_of(entry.client), single_attempt);
-  narrate_changes();
+  for (const auto& request : cluster_.requests())
+    logged_mids_.insert(request.mid);
+  narrate_processes();
 }
 
 runner::~runner() {
@@ -72,38 +74,17 @@ void runner::log_event(const std::string& text) const {
     options_.logger(fmt::format("{:12.6f} s  {}", in_seconds(cluster_.now().since_start), text));
 }
 
-void runner::narrate(const std::string& text) const {
-  if (options_.narrator)
-    options_.narrator(fmt::format("{:7.3f} s  {}", in_seconds(cluster_.now() - actors::virtual_epoch), text));
-}
-
 void runner::on_step(replica_id id, const raft::effects& effects) {
   for (const auto& made : effects.decisions) {
     decisions_.emplace(id, made.what, made.why.kind);
     if (options_.logger)
       log_event(trace::describe(made, id, format_id));
   }
+  if (options_.narrator)
+    narrate_step(id, effects);
   if (effects.input_error) {
     rejections_[id] = renumber_ids(*effects.input_error, cluster_.ids().size());
-    narrate(fmt::format("{} rejects: {}", number_of(id), rejections_[id]));
-  }
-}
-
-/// The first call only notes the roles.
-void runner::narrate_changes() {
-  if (!options_.narrator)
-    return;
-  for (const auto id : cluster_.ids()) {
-    const auto role = !cluster_.running(id) ? "down"
-                      : cluster_.paused(id) ? "paused"
-                                            : value_of(property::role, id);
-    if (const auto before = std::exchange(narrated_roles_[id], role); before != role && !before.empty())
-      narrate(fmt::format("{} is {}{}", number_of(id), role,
-                          cluster_.running(id) ? " in term " + value_of(property::term, id) : ""));
-    if (cluster_.running(id))
-      narrate_log(id);
-    else
-      narrated_log_ends_.erase(id);
+    narrate({.text = fmt::format("{} rejects: {}", number_of(id), rejections_[id])});
   }
 }
 
@@ -122,7 +103,9 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   if (options_.logger)
     options_.logger(label);
   cluster_.trace_note("statement", label);
-  if (!stmt.text.starts_with("expect")) {
+  current_line_ = stmt.line;
+  const bool is_action = !stmt.text.starts_with("expect");
+  if (is_action) {
     rejections_.clear();
     decisions_.clear();
   }
@@ -135,7 +118,9 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   } catch (const parse_error& error) {
     return make_failure(stmt, {"a valid statement", error.what()});
   }
-  narrate_changes();
+  narrate_processes();
+  if (is_action)
+    report_moment({.line = stmt.line});
   return std::nullopt;
 }
 
@@ -148,14 +133,25 @@ action runner::resolve_leader(const statement& stmt) const {
   return with_leader(stmt, cluster_.ids().size(), *leader);
 }
 
-void runner::run_until(instant deadline, const std::function<bool()>& is_done) {
+void runner::run_until(instant deadline, const std::function<bool()>& is_done, std::string_view verb) {
+  const auto start = cluster_.now();
   cluster_.run_until(
       [&] {
         if (cluster_.steps() > options_.max_steps)
           fail(fmt::format("at most {} steps of Raft", options_.max_steps),
                "more; \"troupe-sim drill\" runs longer drills");
-        narrate_changes();
-        return is_done && is_done();
+        narrate_processes();
+        if (is_done && is_done())
+          return true;
+        const auto next = cluster_.next_event_time();
+        if (unshown_event_at_ != never && next > cluster_.now() && next <= deadline)
+          mark_moment(
+              verb.empty()
+                  ? ""
+                  : fmt::format(
+                        "{} {} us", verb,
+                        std::chrono::ceil<std::chrono::microseconds>(cluster_.now() - start).count()));
+        return false;
       },
       deadline);
 }
@@ -307,25 +303,29 @@ void runner::execute(const fail_storage& step) {
   }
 }
 
-void runner::execute(const wait& step) { run_until(cluster_.now() + step.time); }
+void runner::execute(const wait& step) { run_until(cluster_.now() + step.time, nullptr, "wait"); }
 
 void runner::run_with_deliveries(const std::function<void()>& work) {
   auto& network = cluster_.network();
   network.hold(false);
+  is_delivering_ = true;
   for (auto number : find({}, true))
     cluster_.deliver(take(number), cluster_.now() + link_delay);
   work();
   network.hold(true, false);
   // Let scheduled deliveries complete. Responses to them are held.
   run_until(cluster_.now() + link_delay);
+  is_delivering_ = false;
 }
 
 void runner::execute(const run& step) {
-  run_with_deliveries([&] { run_until(cluster_.now() + step.time); });
+  run_with_deliveries([&] { run_until(cluster_.now() + step.time, nullptr, "run"); });
 }
 
 void runner::execute(const next_events& step) {
   for (std::uint64_t i = 0; i < step.count; ++i) {
+    if (i > 0)
+      mark_moment(fmt::format("step {}", i));
     const auto& held = cluster_.network().held_view();
     const auto oldest =
         std::ranges::find_if(held, [this](const auto& message) { return is_reachable(message); });
@@ -378,7 +378,9 @@ void runner::execute(const await_request& step) {
     });
   });
   if (!request.replied_at)
-    narrate(fmt::format("{}: no reply within {} s", describe_request(request), reply_timeout.count()));
+    narrate(
+        {.text = fmt::format("{}: no reply within {} s", describe_request(request), reply_timeout.count()),
+         .reason = "a request needs a leader that reaches a majority (section 2)"});
 }
 
 void runner::execute(const retry_request& step) {

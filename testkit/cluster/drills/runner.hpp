@@ -17,6 +17,9 @@ std::string renumber_ids(const std::string& text, std::size_t replicas);
 /// A replica's number, or `client`.
 std::string format_id(replica_id id);
 
+/// Such as `put x=1`, or `no-op`.
+std::string describe_entry(const raft::entry& entry);
+
 class runner {
  public:
   runner(const parsed_drill& parsed, run_options options);
@@ -26,6 +29,7 @@ class runner {
   runner& operator=(const runner&) = delete;
 
   std::optional<failure> run_drill();
+  void report_first_moment() { report_moment({}); }
   /// Runs one statement. A violated invariant does not fail it.
   std::optional<failure> run_statement(const statement& stmt);
 
@@ -96,19 +100,30 @@ class runner {
   bool expects_violation_after(const statement& stmt) const;
   std::optional<failure> find_unexpected(const std::vector<std::string>& violations, const statement& stmt);
 
+  // narration.cpp
+  void narrate(narration event);
+  void narrate_step(replica_id id, const raft::effects& effects);
+  void narrate_message(const sent_message& sent, delivery_status status);
+  void narrate_processes();
+  void narrate_reply(replica_id from, const tracked_request& request, const std::string& reply,
+                     bool is_repeat);
+  void mark_moment(std::string shortened_statement = {});
+  void report_moment(const moment& reached);
+
   void log_event(const std::string& text) const;
-  void narrate(const std::string& text) const;
   void on_step(replica_id id, const raft::effects& effects);
-  void narrate_changes();
-  void narrate_log(replica_id id);
   action resolve_leader(const statement& stmt) const;
-  void run_until(instant deadline, const std::function<bool()>& is_done = nullptr);
+  /// @param verb  of the statement that lets this time pass, if it has a duration
+  void run_until(instant deadline, const std::function<bool()>& is_done = nullptr,
+                 std::string_view verb = {});
   void run_until_idle() { run_until(cluster_.now()); }
   void run_with_deliveries(const std::function<void()>& work);
   void change_links(const cut& links, void (network_links::*change)(replica_id, replica_id));
   std::string describe_request(const tracked_request& request) const;
   std::set<std::string> written_keys() const;
   void write_replica(json::json_writer& out, replica_id id);
+  void write_message(json::json_writer& out, const held_message& message);
+  std::set<std::string> revivable_mids();
   void write_requests(json::json_writer& out);
   void fire_election_timeout(replica_id id);
   void expire_stickiness(replica_id id);
@@ -131,8 +146,17 @@ class runner {
 
   const parsed_drill& drill_;
   run_options options_;
-  std::map<replica_id, std::string> narrated_roles_;
-  std::map<replica_id, std::pair<log_index, term_number>> narrated_log_ends_;
+  std::map<replica_id, std::string_view> narrated_processes_;
+  std::set<std::string_view> narrated_differences_;
+  /// Why a message was sent: first by its sender, receiver and fields, and then by its number.
+  std::map<std::tuple<replica_id, replica_id, std::string>, std::string> unsent_reasons_;
+  std::map<std::uint64_t, std::string> message_reasons_;
+  std::size_t current_line_ = 0;
+  bool is_delivering_ = false;       ///< messages travel by themselves, and so are not among the held ones
+  std::uint64_t shown_steps_ = 0;    ///< of all cores, at the last moment
+  instant unshown_event_at_ = never; ///< the time of the first event since then
+  /// The requests that a router has got and not answered, by MID and replica, with that one's incarnation.
+  std::map<std::pair<std::string, replica_id>, std::uint64_t> unanswered_;
   std::set<std::string> logged_mids_;          ///< that the narrator has seen in a log
   std::map<std::string, replica_id> repliers_; ///< by MID; a repeated ok does not count
   client_names clients_;

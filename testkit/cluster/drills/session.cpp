@@ -14,6 +14,7 @@ runner& session::started() {
   if (!runner_) {
     parser_.check_setup();
     runner_ = std::make_unique<runner>(drill(), options_);
+    runner_->report_first_moment();
   }
   return *runner_;
 }

@@ -23,6 +23,8 @@ class session {
 
   /// Runs the lines, up to the first that fails. A violated invariant is no failure.
   std::optional<failure> add(std::string_view lines);
+  /// Starts the replicas, unless a statement has done that.
+  void start() { started(); }
   const std::string& text() const { return text_; }
   const parsed_drill& drill() const { return parser_.drill(); }
 

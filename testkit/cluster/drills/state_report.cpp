@@ -20,11 +20,74 @@ std::string describe_command(const command& cmd) {
   return cmd[0] == "GET" ? "get " + printable(cmd[1]) : printable(to_string(cmd));
 }
 
-std::string describe_entry(const raft::entry& entry) {
-  if (const auto request = decode_request(entry))
-    return describe_command(request->command);
-  const auto* const members = std::get_if<raft::configuration>(&entry.payload);
-  return members ? "voters " + format_ids(members->voters) : "no-op";
+/// Says in two words how the members differ, which is all that fits into a log's cell.
+std::string describe_change(const raft::configuration& before, const raft::configuration& after) {
+  for (const auto id : after.voters)
+    if (!before.is_voter(id))
+      return fmt::format("{} {}", before.is_learner(id) ? "promote" : "add", number_of(id));
+  for (const auto id : after.learners)
+    if (!before.is_learner(id))
+      return fmt::format("{} {}", before.is_voter(id) ? "demote" : "add", number_of(id));
+  for (const auto* const members : {&before.voters, &before.learners})
+    for (const auto id : *members)
+      if (!after.is_voter(id) && !after.is_learner(id))
+        return fmt::format("remove {}", number_of(id));
+  return "members";
+}
+
+void write_entry(json::json_writer& out, const raft::entry& entry) {
+  out.member("index", entry.index.value);
+  out.member("term", entry.term.value);
+  out.member("text", describe_entry(entry));
+}
+
+void write_log(json::json_writer& out, const raft::stored_state& state, raft::configuration members) {
+  if (state.snapshot)
+    members = state.snapshot->configuration;
+  std::map<log_index, std::string> changes;
+  for (const auto& entry : state.entries)
+    if (const auto* const next = std::get_if<raft::configuration>(&entry->payload))
+      changes[entry->index] = describe_change(std::exchange(members, *next), *next);
+  out.member("snapshot", state.snapshot_index().value);
+  out.member("log", std::span(state.entries).last(std::min(max_listed, state.entries.size())),
+             [&](const auto& entry) {
+               write_entry(out, *entry);
+               if (changes.contains(entry->index))
+                 out.member("change", changes[entry->index]);
+             });
+}
+
+/// The volatile state of figure 2 in the Raft paper.
+void write_role_state(json::json_writer& out, const raft::core& core, instant now) {
+  if (const auto* const leader = core.as_leader()) {
+    out.member("followers", leader->followers, [&](const raft::progress& peer) {
+      out.member("number", number_of(peer.id));
+      out.member("next", peer.next.value);
+      out.member("match", peer.match.value);
+    });
+    return;
+  }
+  if (core.election_deadline() != never)
+    out.member("timer", std::max(duration::zero(), core.election_deadline() - now));
+  if (const auto* const votes = core.votes())
+    out.member("votes", core.active_configuration().voters, [&](replica_id voter) {
+      out.member("number", number_of(voter));
+      out.member("answer", votes->granted.contains(voter)     ? "granted"
+                           : votes->responded.contains(voter) ? "refused"
+                                                              : "pending");
+    });
+}
+
+/// The members according to the leader or, without one, according to the most up-to-date log. A replica that
+/// has been removed may never learn of that.
+raft::configuration latest_members(const networked_cluster& cluster) {
+  const auto rank = [&](replica_id id) {
+    if (!cluster.running(id))
+      return std::tuple(false, term_number{}, log_index{});
+    const auto& log = cluster.core(id).log();
+    return std::tuple(cluster.leader() == id, log.last_term(), log.last_index());
+  };
+  return cluster.members(*std::ranges::max_element(cluster.ids(), {}, rank));
 }
 
 /// The state of a replica's core or, if it is down, of its disk.
@@ -59,20 +122,18 @@ std::string reply_operand(const std::string& reply) {
 
 } // namespace
 
-std::string runner::describe_request(const tracked_request& request) const {
-  return describe_command(request.command);
+std::string describe_entry(const raft::entry& entry) {
+  if (const auto request = decode_request(entry))
+    return describe_command(request->command);
+  const auto* const members = std::get_if<raft::configuration>(&entry.payload);
+  if (!members)
+    return "no-op";
+  return "voters " + format_ids(members->voters) +
+         (members->learners.empty() ? "" : " and learners " + format_ids(members->learners));
 }
 
-void runner::narrate_log(replica_id id) {
-  const auto& log = cluster_.core(id).log();
-  const auto [last, term] = std::exchange(narrated_log_ends_[id], {log.last_index(), log.last_term()});
-  const bool is_truncated = last >= log.first_index() && log.term_at(last) != term;
-  if (is_truncated)
-    narrate(fmt::format("{} discards the end of its log, which the leader lacks", number_of(id)));
-  for (auto index = std::max(log.first_cached_index(), is_truncated ? log_index{} : last + 1);
-       index <= log.last_index(); ++index)
-    if (const auto request = decode_request(*log.at(index)))
-      logged_mids_.insert(request->id.mid);
+std::string runner::describe_request(const tracked_request& request) const {
+  return describe_command(request.command);
 }
 
 std::set<std::string> runner::written_keys() const {
@@ -123,20 +184,14 @@ void runner::write_replica(json::json_writer& out, replica_id id) {
   out.member("number", number_of(id));
   out.member("role", is_running ? value_of(property::role, id) : "down");
   out.member("is_paused", cluster_.paused(id));
-  out.member("is_voter", !is_running || cluster_.core(id).active_configuration().is_voter(id));
+  const auto members = latest_members(cluster_);
+  out.member("membership", members.is_voter(id) ? "voter" : members.is_learner(id) ? "learner" : "none");
   out.member("term", state.hard_state.term.value);
   out.member("vote", state.hard_state.voted_for == no_replica ? 0 : number_of(state.hard_state.voted_for));
   out.member("commit", state.commit.value);
-  out.member("snapshot", state.snapshot_index().value);
-  out.member("log", std::span(state.entries).last(std::min(max_listed, state.entries.size())),
-             [&](const auto& entry) {
-               out.member("index", entry->index.value);
-               out.member("term", entry->term.value);
-               out.member("text", describe_entry(*entry));
-             });
-  if (is_running && cluster_.core(id).next_deadline() != never)
-    out.member("timer", std::max(duration::zero(), cluster_.core(id).next_deadline() -
-                                                       cluster_.clock(id).to_local(cluster_.now())));
+  write_log(out, state, members_of(drill_.setup));
+  if (is_running)
+    write_role_state(out, cluster_.core(id), cluster_.clock(id).to_local(cluster_.now()));
   std::vector<std::string> values;
   for (const auto& key : written_keys())
     if (const auto value = is_running ? cluster_.value(id, key) : ""; !value.empty())
@@ -149,7 +204,47 @@ void runner::write_replica(json::json_writer& out, replica_id id) {
   out.member("cut_to", unreachable);
 }
 
+/// The requests that could still be committed, although no log has them and no client sends them again.
+std::set<std::string> runner::revivable_mids() {
+  std::set<std::string> mids;
+  for (const auto& [key, incarnation] : unanswered_) // a router proposes it again if its replica is elected
+    if (cluster_.running(key.second) && cluster_.incarnation(key.second) == incarnation)
+      mids.insert(key.first);
+  const auto add_entries_of = [&](const std::vector<held_message>& messages) {
+    for (const auto& message : messages)
+      if (const auto decoded = try_decode(message.to, message.bytes);
+          decoded && std::holds_alternative<append_request>(*decoded))
+        mids.merge(mids_in(std::get<append_request>(*decoded).entries));
+  };
+  add_entries_of({cluster_.network().held_view().begin(), cluster_.network().held_view().end()});
+  for (const auto& [name, messages] : kept_)
+    add_entries_of(messages);
+  // Any entry may wait in the socket of a paused replica, or on a disk that has not truncated it yet.
+  const auto may_hide_entries = [&](replica_id id) {
+    return cluster_.running(id) &&
+           (cluster_.paused(id) || cluster_.core(id).stored_index() < cluster_.core(id).log().last_index());
+  };
+  if (is_delivering_ || std::ranges::any_of(cluster_.ids(), may_hide_entries))
+    mids.insert(logged_mids_.begin(), logged_mids_.end());
+  return mids;
+}
+
+void runner::write_message(json::json_writer& out, const held_message& message) {
+  const auto decoded = try_decode(message.to, message.bytes);
+  out.member("number", message.number);
+  out.member("from", number_of(message.from));
+  out.member("to", number_of(message.to));
+  out.member("text", decoded ? describe(*decoded) : "malformed");
+  out.member("is_blocked", !is_reachable(message));
+  if (const auto reason = message_reasons_.find(message.number); reason != message_reasons_.end())
+    out.member("reason", reason->second);
+  if (const auto* const append = decoded ? std::get_if<append_request>(&*decoded) : nullptr)
+    out.member("entries", std::span(append->entries).first(std::min(max_listed, append->entries.size())),
+               [&](const auto& entry) { write_entry(out, *entry); });
+}
+
 void runner::write_requests(json::json_writer& out) {
+  const auto revivable = revivable_mids();
   const auto committed = mids_in(cluster_.committed());
   std::multiset<std::string> logged;
   for (const auto id : cluster_.ids())
@@ -166,6 +261,7 @@ void runner::write_requests(json::json_writer& out) {
     out.member("reply", replies.empty() ? "" : printable(replies.back()));
     out.member("replier", replies.empty() ? 0 : number_of(repliers_[request.mid]));
     out.member("was_logged", logged_mids_.contains(request.mid));
+    out.member("may_return", revivable.contains(request.mid));
     out.member("is_write", request.command[0] != "GET");
     out.member("is_committed", committed.contains(request.mid));
     out.member("logs", logged.count(request.mid));
@@ -179,14 +275,8 @@ void runner::write_state(json::json_writer& out) {
   out.member("cuts", cluster_.network().describe_cuts(format_id));
   const auto& held = cluster_.network().held_view();
   out.member("message_count", held.size());
-  out.member("messages", std::span(held).first(std::min(max_listed, held.size())), [&](const auto& message) {
-    const auto decoded = try_decode(message.to, message.bytes);
-    out.member("number", message.number);
-    out.member("from", number_of(message.from));
-    out.member("to", number_of(message.to));
-    out.member("text", decoded ? describe(*decoded) : "malformed");
-    out.member("is_blocked", !is_reachable(message));
-  });
+  out.member("messages", std::span(held).first(std::min(max_listed, held.size())),
+             [&](const auto& message) { write_message(out, message); });
   write_requests(out);
 }
 

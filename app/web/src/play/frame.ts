@@ -1,17 +1,30 @@
-// What the program reports about the end of a drill. Times are in seconds, and replica 0 means none.
+// What the program reports about a drill. Times are in seconds, and replica 0 means none.
+
+export interface Entry {
+  index: number;
+  term: number;
+  text: string;
+  /** For a configuration: how it differs from the one before it. */
+  change?: string;
+}
 
 export interface Replica {
   number: number;
   role: "follower" | "pre_candidate" | "candidate" | "leader" | "down";
   is_paused: boolean;
-  is_voter: boolean;
+  /** According to the leader, because a replica may never learn that it was removed. */
+  membership: "voter" | "learner" | "none";
   term: number;
   vote: number;
   commit: number;
   snapshot: number;
-  log: { index: number; term: number; text: string }[];
-  /** Until a follower campaigns, a candidate asks again, or a leader sends a heartbeat. */
+  log: Entry[];
+  /** What is left of its election timeout. */
   timer?: number;
+  /** Only while it campaigns. */
+  votes?: { number: number; answer: "granted" | "refused" | "pending" }[];
+  /** Only on a leader. */
+  followers?: { number: number; next: number; match: number }[];
   values: string[];
   cut_to: number[];
 }
@@ -23,6 +36,9 @@ export interface Message {
   /** The type, and then pairs of a field and a number. */
   text: string;
   is_blocked: boolean;
+  /** The decision of which it is the result. */
+  reason?: string;
+  entries?: Entry[];
 }
 
 export interface ClientRequest {
@@ -32,13 +48,15 @@ export interface ClientRequest {
   reply: string;
   replier: number;
   was_logged: boolean;
+  /** Whether it could be committed even if no log has it, and its client does not send it again. */
+  may_return: boolean;
   is_write: boolean;
   is_committed: boolean;
   /** How many logs have it. */
   logs: number;
 }
 
-/** Long lists are cut short, so the counts can be higher. */
+/** The cluster at one moment. Long lists are cut short, so the counts can be higher. */
 export interface Frame {
   time: number;
   max_timer: number;
@@ -48,11 +66,35 @@ export interface Frame {
   messages: Message[];
   request_count: number;
   requests: ClientRequest[];
-  events: string[];
+  /** How many events have happened so far. */
+  event_count: number;
   violations: string[];
+  /** Whether a statement ends at this moment. */
+  is_end: boolean;
+  /** Within a statement: another one that would end here. Empty if there is none. */
+  shortened_statement: string;
+}
+
+export interface Narration {
+  time: number;
+  text: string;
+  /** Set on the first event that shows this difference from the paper. */
+  difference?: "pre_vote" | "stickiness" | "check_quorum" | "commit_notice" | "members";
+}
+
+/** A drill's moments, with frames for some of them. */
+export interface Film {
   text: string;
   previous_text: string;
   saved_text: string;
+  /** For each moment, the line of its statement. The first moment precedes all statements, and has 0. */
+  lines: number[];
+  /** The moment of `frames[0]`. */
+  first: number;
+  frames: Frame[];
+  /** The number of `events[0]`. */
+  first_event: number;
+  events: Narration[];
 }
 
 export interface Choice {
@@ -72,4 +114,16 @@ export const isRefusal = (message: Message) => / granted 0|_rejected/.test(messa
 /** The statement that cuts an intact link, or heals one that is cut in either direction. */
 export function toggleLink(a: Replica, b: Replica): string {
   return `${a.cut_to.includes(b.number) || b.cut_to.includes(a.number) ? "heal" : "cut"} ${a.number} from ${b.number}`;
+}
+
+/** The leader of the highest term. */
+export const leaderOf = ({ replicas }: Frame): Replica | undefined => replicas.filter((replica) => replica.role === "leader").sort((a, b) => b.term - a.term)[0];
+
+/** The statement that ends a replica's election timeout. Once no leader reaches a majority, real time would also end
+ * the stickiness of the others, so `campaign` does that. Beside a working leader, they stick to it. */
+export function timeOut(replica: Replica, frame: Frame): string {
+  const leader = leaderOf(frame);
+  const voters = frame.replicas.filter((other) => other.membership === "voter");
+  const reached = leader && !leader.is_paused ? voters.filter((voter) => voter.role !== "down" && !leader.cut_to.includes(voter.number)) : [];
+  return `${2 * reached.length > voters.length ? "timeout" : "campaign"} ${replica.number}`;
 }

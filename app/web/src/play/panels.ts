@@ -1,7 +1,7 @@
-// Draws the controls of a replica, the logs, the list of messages and the clients' requests.
+// Draws the controls of a replica, the events, the list of messages and the clients' requests.
 
 import { element, find } from "../ui/dom";
-import { isRefusal, toggleLink, typeOf, type Actions, type Choice, type ClientRequest, type Frame } from "./frame";
+import { isRefusal, leaderOf, timeOut, toggleLink, typeOf, type Actions, type Choice, type ClientRequest, type Frame, type Message, type Narration } from "./frame";
 
 /** @param id  lets the button keep the focus when it is drawn again */
 function button(id: string, label: string, press: () => void, properties: Partial<HTMLButtonElement> = {}): HTMLButtonElement {
@@ -25,33 +25,24 @@ function drawControls(frame: Frame, choice: Choice, actions: Actions): void {
   find("#process").replaceChildren(
     isDown ? offer("power", "Restart", `restart ${number}`) : offer("power", "Crash", `crash ${number}`),
     is_paused ? offer("pause", "Resume", `resume ${number}`) : offer("pause", "Pause", `pause ${number}`, { disabled: isDown }),
-    offer("timeout", "Time out", `timeout ${number}`, { disabled: isDown || is_paused || role === "leader" }),
+    offer("timeout", "Time out", timeOut(replica, frame), { disabled: isDown || is_paused || role === "leader" }),
     offer("wipe", "Wipe disk", `wipe ${number}`, { disabled: !isDown }),
   );
+  const leader = leaderOf(frame)?.number;
+  const change = (id: string, label: string, statement: string) => offer(id, label, `${statement} at ${leader ?? "leader"}`, { disabled: !leader });
+  find("#membership").replaceChildren("Ask the leader to", ...(replica.membership === "none" ? [change("add", `Add ${number} as a learner`, `add ${number} as learner`)]
+    : [...(replica.membership === "learner" ? [change("promote", `Promote ${number}`, `promote ${number}`)] : []), change("remove", `Remove ${number}`, `remove ${number}`)]));
   const links = frame.replicas.filter((other) => other !== replica).map((other) => {
     const statement = toggleLink(replica, other);
     return offer(`link-${other.number}`, String(other.number), statement, { ariaPressed: String(statement.startsWith("heal")) });
   });
-  find("#links").replaceChildren("Cut or heal link to", ...links, offer("isolate", "Cut all", `cut ${number} from all`), offer("heal", "Heal all", "heal", { disabled: !frame.cuts }));
+  find("#links").replaceChildren("Cut or heal", ...links, offer("isolate", "Cut all", `cut ${number} from all`), offer("heal", "Heal all", "heal", { disabled: !frame.cuts }));
 }
 
-function drawLogs({ replicas }: Frame): void {
-  const indexes = [...new Set(replicas.flatMap((replica) => replica.log.map((entry) => entry.index)))].sort((a, b) => a - b);
-  const fixed = (tag: "th" | "td", ...texts: string[]) => holding(element(tag, "fixed"), ...texts.map((text) => Object.assign(element("span", "", text), { title: text })));
-  const rows = replicas.map(({ number, role, commit, snapshot, values, log }) => {
-    const cells = indexes.map((index) => {
-      const entry = log[index - log[0]?.index];
-      if (!entry) return element("td", "hint", index <= snapshot ? "snapshot" : index < log[0]?.index ? "…" : "");
-      const cell = holding(element("td", index <= commit ? "entry committed" : "entry"), element("b", "", String(entry.term)), ` ${entry.text.replace(/^put /, "")}`);
-      cell.title = `Entry ${index} of term ${entry.term}: ${entry.text}`;
-      cell.style.setProperty("--colour", `var(--term-${entry.term % 6})`);
-      return cell;
-    });
-    return holding(element("tr"), fixed("td", String(number), String(commit), role === "down" ? "(down)" : values.join(" ")), ...cells);
-  });
-  const table = find("#logs");
-  table.replaceChildren(holding(element("tr"), fixed("th", "replica", "commit", "values"), ...indexes.map((index) => element("th", "", String(index)))), ...rows);
-  table.parentElement!.scrollLeft = table.scrollWidth;
+function messageDetails(message: Message): HTMLElement {
+  const fields = message.text.slice(typeOf(message).length).replace(/ (\d+)/g, "=$1");
+  const entries = (message.entries ?? []).map((entry) => element("p", "", `Entry ${entry.index} of term ${entry.term}: ${entry.text}`));
+  return Object.assign(holding(element("div"), ...(message.reason ? [element("p", "", message.reason)] : []), ...entries, element("code", "", fields)), { id: "fields" });
 }
 
 function drawMessages(frame: Frame, choice: Choice, actions: Actions): void {
@@ -64,19 +55,38 @@ function drawMessages(frame: Frame, choice: Choice, actions: Actions): void {
     const isChosen = number === choice.message;
     const remark = is_blocked ? " (link is cut)" : isRefusal(message) ? " (no)" : / entries 0/.test(text) ? " (heartbeat)" : "";
     const row = holding(element("div", "message"),
-      button(`inspect-${position}`, `${from} → ${to} ${typeOf(message)}${remark}`, () => actions.choose({ message: isChosen ? 0 : number }), { ariaPressed: String(isChosen), title: `Show the fields of message ${number}` }),
-      ...["deliver", "drop", "duplicate"].map((verb) => button(`${verb}-${position}`, verb, () => actions.run(`${verb} message ${number}`), { disabled: is_blocked && verb !== "drop" })));
-    const fields = text.slice(typeOf(message).length).replace(/ (\d+)/g, "=$1");
-    return isChosen ? [row, Object.assign(element("code", "", fields), { id: "fields" })] : [row];
+      button(`inspect-${position}`, `${from} → ${to} ${typeOf(message)}${remark}`, () => actions.choose({ message: isChosen ? 0 : number }), { ariaPressed: String(isChosen), title: `Show message ${number}, and the reason for it` }),
+      ...["deliver", "drop", "duplicate"].map((verb) => button(`${verb}-${position}`, verb, () => actions.run(`${verb} message ${number}`), { className: "action", disabled: is_blocked && verb !== "drop" })));
+    return isChosen ? [row, messageDetails(message)] : [row];
   }));
   document.querySelector("#fields")?.scrollIntoView({ block: "nearest" });
 }
 
-function fateOf({ is_write, is_committed, was_logged, logs }: ClientRequest, { replicas }: Frame): string {
+/** Says only what no later event can contradict, unless the client sends the request again. */
+function fateOf({ is_write, is_committed, was_logged, may_return, logs }: ClientRequest, { replicas }: Frame): string {
   if (!is_write) return "";
-  if (is_committed) return logs > 0 || replicas.some((replica) => replica.snapshot > 0) ? "committed" : "committed, but lost: no log has it any more";
-  if (logs > 0) return `in ${logs} of ${replicas.length} logs, not committed`;
+  if (is_committed) return logs > 0 || replicas.some((replica) => replica.snapshot > 0) ? "committed" : "committed, but a wiped disk has taken it from every log";
+  if (logs > 0) return `in ${logs} of ${replicas.length} logs, not known to be committed`;
+  if (may_return) return "waiting: it is in no log now, but may still be committed";
   return was_logged ? "lost from every log. That is allowed: it was never committed, so no client got “ok”" : "not in any log";
+}
+
+const differences: Record<NonNullable<Narration["difference"]>, string> = {
+  pre_vote: "In the paper, a replica whose timeout ends becomes a candidate at once. Troupe first asks whether it could win, so that a replica that is cut off does not keep raising its term.",
+  stickiness: "In figure 2, any request with a higher term deposes the leader. Here a replica sticks to its leader, and supports no candidate for one election timeout after hearing from it. Section 6 of the paper adds that rule for removed servers.",
+  check_quorum: "In the paper, a leader that is cut off keeps its role until it sees a later term. Here it steps down once no majority has responded for an election timeout. That is called check-quorum.",
+  commit_notice: "In the paper, followers learn the commit index from the next append. Troupe also has a short message for it, the commit notice, so that they can apply entries sooner.",
+  members: "Section 6 of the paper changes the members in two phases, with a joint consensus. Troupe follows the thesis, and changes one voter at a time.",
+};
+
+/** @param events  oldest first; the last `fresh` of them have led to this moment */
+function drawEvents(events: Narration[], fresh: number): void {
+  find("#events").replaceChildren(...events.map(({ time, text, difference }, i) => {
+    const [, act = text, reason = ""] = /^(.*?\banswers? .*?: .*?|.*?)(: .*)$/s.exec(text) ?? [];
+    const item = holding(element("li", i >= events.length - fresh ? "fresh" : ""), element("time", "", time.toFixed(3)), " ", element("b", "", act), reason);
+    return difference && i < events.length - fresh ? holding(item, element("p", "difference", differences[difference])) : item;
+  }).reverse());
+  find("#events").scrollTop = 0;
 }
 
 function drawRequests(frame: Frame, actions: Actions): void {
@@ -85,19 +95,21 @@ function drawRequests(frame: Frame, actions: Actions): void {
     const target = /^redirect to (\d+)$/.exec(reply)?.[1];
     const canFollow = target && client && Number(target) !== at && frame.requests.find((other) => other.client === client) === request;
     const answer = canFollow
-      ? button(`follow-${position}`, reply, () => actions.run(`client ${client} retries at ${target}`), { title: "Follow the redirect" })
+      ? button(`follow-${position}`, reply, () => actions.run(`client ${client} retries at ${target}`), { className: "follow", title: "Follow the redirect" })
       : reply === "" || Number(target) === at ? "no reply" : reply.replace(/ $/, " (no value)") + (replier === at ? "" : `, from ${replier}`);
-    return holding(element("tr"), element("td", "", `${client && `${client}: `}${text}${at ? ` at ${at}` : ""}`), holding(element("td"), answer), element("td", "hint", fateOf(request, frame)));
+    return holding(element("li"), element("span", "", `${client && `${client}: `}${text}${at ? ` at ${at}` : ""}`), holding(element("b"), answer), element("p", "hint", fateOf(request, frame)));
   }));
 }
 
-export function drawPanels(frame: Frame, choice: Choice, actions: Actions): void {
+export function drawPanels(frame: Frame, events: Narration[], fresh: number, choice: Choice, actions: Actions): void {
   drawControls(frame, choice, actions);
-  drawLogs(frame);
   drawMessages(frame, choice, actions);
   drawRequests(frame, actions);
-  find("#time").textContent = `${frame.time.toFixed(3)} s of virtual time`;
-  find("#events").textContent = frame.events.map((event) => event.trim()).join("\n");
+  drawEvents(events, fresh);
+  // The first events of a step can be out of view, so its notes have a place of their own.
+  const notes = events.slice(events.length - fresh).flatMap(({ difference }) => (difference ? [element("p", "difference", differences[difference])] : []));
+  find("#notes").replaceChildren(...notes);
+  find("#time").textContent = `${frame.time.toFixed(3)} s`;
   find("#violations").hidden = frame.violations.length === 0;
   find("#violations").replaceChildren(...frame.violations.map((text) => element("p", "", `✕ Violated: ${text}`)));
 }

@@ -63,8 +63,9 @@ export class Ring {
 
   private drawReplica(replica: Replica, frame: Frame, choice: Choice): void {
     const { number, role, term, vote, timer, is_paused } = replica;
-    const name = role === "follower" && !replica.is_voter ? "non-voter" : role.replace("_", "-");
-    const attributes = { id: `replica-${number}`, class: `replica ${role} ${is_paused ? "paused" : ""}`, tabindex: 0, "aria-pressed": number === choice.replica };
+    const standing = { voter: "", learner: "learner", none: "no member" }[replica.membership];
+    const name = (role === "follower" && standing) || role.replace("_", "-");
+    const attributes = { id: `replica-${number}`, class: `replica ${role} ${replica.membership} ${is_paused ? "paused" : ""}`, tabindex: 0, "aria-pressed": number === choice.replica };
     const title = `Replica ${number}: ${name} in term ${term}, ${vote ? `has voted for ${vote}` : "has not voted"}`;
     const group = pressable(this.root, attributes, title, () => this.actions.choose({ replica: number }));
     group.style.transform = `${moveTo(this.centres[number - 1])} scale(${this.scale})`;
@@ -78,7 +79,21 @@ export class Ring {
     shape(group, "text", { y: -25, class: "number" }, String(number));
     shape(group, "text", { y: -6, "font-weight": 600, ...(name.length > 10 ? { textLength: 78, lengthAdjust: "spacingAndGlyphs" } : {}) }, name);
     shape(group, "text", { y: 10 }, `term ${term}`);
-    shape(group, "text", { y: 25 }, is_paused ? "paused" : hasTimer ? `${timer.toFixed(2)} s` : "");
+    shape(group, "text", { y: 25, class: "time" }, is_paused ? "paused" : hasTimer ? `${timer.toFixed(2)} s` : "");
+    if (standing && standing !== name) shape(group, "text", { y: -replicaRadius - 3, class: "standing" }, standing);
+    this.drawVotes(group, replica);
+  }
+
+  /** A dot for each voter, with its number: filled if it has granted its vote, and struck out if it has refused. */
+  private drawVotes(parent: Element, { votes = [] }: Replica): void {
+    const spacing = Math.min(17, 110 / votes.length);
+    votes.forEach(({ number, answer }, i) => {
+      const dot = shape(parent, "g", { class: `vote ${answer}`, transform: `translate(${(i - (votes.length - 1) / 2) * spacing} ${replicaRadius - 5}) scale(${spacing / 17})` });
+      shape(dot, "title", {}, `${number}: ${answer}`);
+      shape(dot, "circle", { r: 8 });
+      shape(dot, "text", {}, String(number));
+      if (answer === "refused") shape(dot, "line", { x1: -6, y1: 6, x2: 6, y2: -6 });
+    });
   }
 
   private drawMessages(frame: Frame, choice: Choice): void {
@@ -117,7 +132,7 @@ export class Ring {
     const isReply = /reply|accepted|rejected|promise/.test(type);
     const classes = ["chip", isReply ? "" : "request", type.includes("vote") ? "election" : "", message.is_blocked ? "blocked" : ""];
     const attributes = { class: classes.join(" "), "aria-pressed": message.number === choice.message };
-    const group = pressable(this.root, attributes, `${message.from} → ${message.to}: ${message.text}`, () => this.actions.choose({ message: message.number }));
+    const group = pressable(this.root, attributes, `${message.from} → ${message.to}: ${message.reason ?? message.text}`, () => this.actions.choose({ message: message.number }));
     group.style.transform = moveTo(at);
     const [a, b] = [this.centres[message.from - 1], this.centres[message.to - 1]];
     // A drop whose tip points at the receiver.

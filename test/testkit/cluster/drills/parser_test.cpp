@@ -173,7 +173,8 @@ TEST_CASE("drill: a syntax error is one line with file and line number") {
   CHECK(has(line_error("electt 1"),
             "s.txt:2: unknown statement \"electt\"; expected one of: add, advance, campaign, "));
   CHECK(line_error("elect") == "s.txt:2: a replica number is missing at the end of the line");
-  CHECK(line_error("elect 4") == "s.txt:2: there is no replica 4: they are numbered from 1 to 3");
+  CHECK(line_error("elect 4") == "s.txt:2: there is no replica 4: they are numbered from 1 to 3. To add it "
+                                 "later, begin with \"start 4 replicas\" and \"voters 1..3\"");
   CHECK(line_error("elect 0") == "s.txt:2: there is no replica 0: they are numbered from 1 to 3");
   CHECK(line_error("crash 3..1") == "s.txt:2: empty range 3..1");
   CHECK(line_error("elect 1 with 1") == "s.txt:2: \"with\" must list a voter other than the candidate");

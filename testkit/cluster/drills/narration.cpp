@@ -1,0 +1,148 @@
+// Tells a person what happens in a drill, and why. The Raft core gives its own reasons. This file adds those
+// for what happens around it, such as a crash or a reply.
+
+#include "protocol/request_entry.hpp"
+#include "testkit/cluster/drills/runner.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::testkit::drills {
+
+namespace {
+
+using raft::act;
+using raft::because;
+
+/// Names the difference from the paper that a decision shows, if any.
+std::string_view difference_in(const raft::decision& made) {
+  const auto why = made.why.kind;
+  if (why == because::recent_leader || why == because::recent_restart || why == because::is_leader)
+    return "stickiness";
+  if (why == because::quorum_lost)
+    return "check_quorum";
+  return made.what == act::asks_for_pre_votes ? "pre_vote" : "";
+}
+
+/// Whether a message that the same step sends to the decision's peer is its result.
+bool explains_message(act what) {
+  return what != act::enters_term && what != act::follows && what != act::steps_down &&
+         what != act::commits && what != act::truncates && what != act::withdraws;
+}
+
+std::string reason_to_append(const raft::entry& entry) {
+  if (std::holds_alternative<raft::configuration>(entry.payload))
+    return "a change of the members is an entry, which counts at each replica as soon as it is in that one's "
+           "log (thesis 4.1)";
+  if (std::holds_alternative<raft::no_op>(entry.payload))
+    return "a leader needs an entry of its own term to commit those before it (sections 5.4.2 and 8)";
+  return "a leader adds each command to its own log, and sends it to the others (section 5.3)";
+}
+
+} // namespace
+
+void runner::narrate(narration event) {
+  if (!options_.narrator)
+    return;
+  event.time = cluster_.now() - actors::virtual_epoch;
+  if (!narrated_differences_.insert(event.difference).second)
+    event.difference = {};
+  unshown_event_at_ = std::min(unshown_event_at_, cluster_.now());
+  options_.narrator(event);
+}
+
+void runner::narrate_step(replica_id id, const raft::effects& effects) {
+  for (const auto& made : effects.decisions) {
+    const auto sentence = trace::describe(made, id, format_id);
+    narrate({.text = sentence,
+             .difference = difference_in(made),
+             .is_detail = !trace::changes_leadership(made.what) && made.what != act::truncates});
+    for (const auto* const messages : {&effects.send_now, &effects.send_after_persist})
+      for (const auto& [to, message] : *messages)
+        if (to == made.peer && explains_message(made.what))
+          unsent_reasons_[{id, to, describe(message)}] = sentence;
+  }
+  const bool is_leaders_own =
+      std::ranges::count(effects.decisions, act::stores_entries, &raft::decision::what) == 0;
+  for (const auto& entry : effects.write.entries) {
+    if (const auto request = decode_request(*entry))
+      logged_mids_.insert(request->id.mid);
+    if (is_leaders_own)
+      narrate({.text = fmt::format("{} appends entry {}, {}", number_of(id), entry->index.value,
+                                   describe_entry(*entry)),
+               .reason = reason_to_append(*entry),
+               .difference = std::holds_alternative<raft::configuration>(entry->payload) ? "members" : "",
+               .is_detail = true});
+  }
+  if (effects.write.snapshot && !effects.install_snapshot)
+    narrate({.text = fmt::format("{} takes a snapshot up to index {}", number_of(id),
+                                 effects.write.snapshot->last_index.value),
+             .reason = "it has applied those entries, so a copy of its state can replace them (section 7)",
+             .is_detail = true});
+}
+
+void runner::narrate_message(const sent_message& sent, delivery_status status) {
+  const auto reason = unsent_reasons_.extract({sent.from, sent.to, describe(sent.message)});
+  if (reason && status == delivery_status::held)
+    message_reasons_[cluster_.network().held_view().back().number] = reason.mapped();
+  if (const auto* const notice = std::get_if<commit_notice>(&sent.message);
+      notice && !narrated_differences_.contains("commit_notice"))
+    narrate({.text = fmt::format("{} sends a commit notice for index {}", number_of(sent.from),
+                                 notice->commit.value),
+             .reason = "a follower may apply an entry only once it knows that it is committed (section 5.3)",
+             .difference = "commit_notice",
+             .is_detail = true});
+}
+
+/// The first call only notes which processes run.
+void runner::narrate_processes() {
+  if (!options_.narrator)
+    return;
+  for (const auto id : cluster_.ids()) {
+    const std::string_view state = !cluster_.running(id) ? "down"
+                                   : cluster_.paused(id) ? "paused"
+                                                         : "running";
+    const auto before = std::exchange(narrated_processes_[id], state);
+    if (before == state || before.empty())
+      continue;
+    const auto* const reason =
+        state == "down"     ? "only its term, its vote and its log remain, on its disk (figure 2)"
+        : state == "paused" ? "to the others, that looks like a crash (section 5.5)"
+        : before == "down"
+            ? "it reads its disk, and begins as a follower (section 5.2)"
+            : "it goes on in its old role, until a message shows it a later term (section 5.1)";
+    narrate({.text = fmt::format("{} is {}", number_of(id), state), .reason = reason});
+  }
+}
+
+void runner::narrate_reply(replica_id from, const tracked_request& request, const std::string& reply,
+                           bool is_repeat) {
+  const auto* const reason =
+      is_repeat                       ? "it does not know that the client has had this answer (section 8)"
+      : reply.starts_with("redirect") ? "only the leader serves clients (sections 5.1 and 8)"
+      : reply == "fail" ? "it cannot take the request now, and the client may try again (section 8)"
+      : request.command[0] == "GET"
+          ? "it has made sure that it still leads, and has applied all committed entries (section 8)"
+          : "the entry is committed, and it has applied it (section 5.3)";
+  narrate(
+      {.text = fmt::format("{} {} {}: {}{}", number_of(from), is_repeat ? "repeats the answer to" : "answers",
+                           describe_request(request), reply, reply.ends_with(' ') ? "(no value)" : ""),
+       .reason = reason});
+}
+
+// ---- moments
+
+/// Reports a moment within the current statement, unless nothing has happened since the last one.
+void runner::mark_moment(std::string shortened_statement) {
+  if (cluster_.steps() != shown_steps_ || shortened_statement.starts_with("step"))
+    report_moment(
+        {.line = current_line_, .is_end = false, .shortened_statement = std::move(shortened_statement)});
+}
+
+void runner::report_moment(const moment& reached) {
+  shown_steps_ = cluster_.steps();
+  unshown_event_at_ = never;
+  if (options_.on_moment)
+    options_.on_moment(reached);
+}
+
+} // namespace troupe::testkit::drills
