@@ -36,7 +36,7 @@ function drawControls(frame: Frame, choice: Choice, actions: Actions): void {
     const statement = toggleLink(replica, other);
     return offer(`link-${other.number}`, String(other.number), statement, { ariaPressed: String(statement.startsWith("heal")) });
   });
-  find("#links").replaceChildren("Cut or heal", ...links, offer("isolate", "Cut all", `cut ${number} from all`), offer("heal", "Heal all", "heal", { disabled: !frame.cuts }));
+  find("#links").replaceChildren("Links", ...links, offer("isolate", "Cut all", `cut ${number} from all`), offer("heal", "Heal all", "heal", { disabled: !frame.cuts }));
 }
 
 function messageDetails(message: Message): HTMLElement {

@@ -5,7 +5,7 @@ import { isRefusal, toggleLink, typeOf, type Actions, type Choice, type Frame, t
 
 type Point = [number, number];
 
-const [ringWidth, ringHeight, replicaRadius, chipRadius] = [206, 182, 51, 11];
+const [halfWidth, halfHeight, replicaRadius, chipRadius] = [257, 233, 51, 14];
 const between = (a: Point, b: Point, part: number): Point => [a[0] + (b[0] - a[0]) * part, a[1] + (b[1] - a[1]) * part];
 const distance = (a: Point, b: Point) => Math.hypot(a[0] - b[0], a[1] - b[1]);
 const moveTo = ([x, y]: Point) => `translate(${x}px, ${y}px)`;
@@ -38,7 +38,8 @@ export class Ring {
   /** @param flight_ms  the time in which messages that are gone fly to their receivers, and new ones leave; 0: at once */
   draw(frame: Frame, choice: Choice, flight_ms: number): void {
     const count = frame.replicas.length;
-    this.scale = Math.min(1, 10 / count);
+    this.scale = Math.min(count <= 5 ? 1.4 : count <= 7 ? 1.15 : 1, 10 / count);
+    const [ringWidth, ringHeight] = [halfWidth, halfHeight].map((half) => half - replicaRadius * this.scale);
     this.centres = frame.replicas.map((_, i) => [ringWidth * Math.sin((2 * Math.PI * i) / count), -ringHeight * Math.cos((2 * Math.PI * i) / count)]);
     this.motion = { duration: matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : flight_ms / 2, fill: "backwards" };
     this.root.replaceChildren();
@@ -134,10 +135,11 @@ export class Ring {
     const attributes = { class: classes.join(" "), "aria-pressed": message.number === choice.message };
     const group = pressable(this.root, attributes, `${message.from} → ${message.to}: ${message.reason ?? message.text}`, () => this.actions.choose({ message: message.number }));
     group.style.transform = moveTo(at);
+    const body = shape(group, "g", { transform: `scale(${chipRadius / 11})` });
     const [a, b] = [this.centres[message.from - 1], this.centres[message.to - 1]];
     // A drop whose tip points at the receiver.
-    shape(group, "path", { d: "M15 0L7 7A10 10 0 1 1 7 -7Z", transform: `rotate(${(Math.atan2(b[1] - a[1], b[0] - a[0]) * 180) / Math.PI})` });
-    shape(group, "text", {}, (isReply ? type[0] : type[0].toUpperCase()) + (isRefusal(message) ? "!" : ""));
+    shape(body, "path", { d: "M15 0L7 7A10 10 0 1 1 7 -7Z", transform: `rotate(${(Math.atan2(b[1] - a[1], b[0] - a[0]) * 180) / Math.PI})` });
+    shape(body, "text", {}, (isReply ? type[0] : type[0].toUpperCase()) + (isRefusal(message) ? "!" : ""));
     return group;
   }
 }
