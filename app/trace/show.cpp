@@ -61,8 +61,10 @@ class printer {
       return false;
     const auto prefix = fmt::format("{} #{:<6} ", format_seconds(record.begin - start_time_), record.id);
     if (options_.filter.why && record.kind != trace::event_kind::note) {
-      for (const auto& sentence : trace::describe_decisions(record))
-        fmt::print("{}{}\n", prefix, sentence);
+      const auto sentences = trace::describe_decisions(record);
+      for (std::size_t i = 0; i < sentences.size(); ++i)
+        if (!is_routine(record.decisions[i]))
+          fmt::print("{}{}\n", prefix, sentences[i]);
       return true;
     }
     auto line = fmt::format("{}{:<14} {}", prefix, location_of(record), describe(record));

@@ -124,6 +124,8 @@ effects core::step(instant now, input in, wall_time log_time) {
 void core::handle(received& in) {
   if (in.from == self_)
     return reject("message from self");
+  if (in.from == no_replica)
+    return reject("message without a sender");
   const auto term = std::visit([](const auto& message) { return message.term.value; }, in.message);
   if (term > hard_state_.term.value + max_term_jump)
     return reject(
@@ -300,7 +302,9 @@ void core::commit_up_to(log_index index, bool should_reply) {
 void core::adopt_commit(replica_id from, log_index index) {
   if (index <= commit_)
     return;
-  decide(act::commits, from, {.kind = because::reported_committed, .index = index});
+  decide(act::commits, from,
+         {.kind = role() == role_kind::follower ? because::reported_committed : because::voter_knows_commit,
+          .index = index});
   commit_up_to(index, false);
 }
 

@@ -88,6 +88,7 @@ enum class because : std::uint8_t {
   append_refused,
   stored_by_majority,
   reported_committed,
+  voter_knows_commit,
   entry_of_older_term,
   no_commit_in_term,
   leadership_unconfirmed,

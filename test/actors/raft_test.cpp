@@ -75,7 +75,7 @@ struct raft_fixture : actor_fixture {
     REQUIRE(core().commit_index() == log_index{1});
     take_all();
   }
-  propose proposal(const std::string& bytes) { return {{raft::entry_data(bytes)}}; }
+  raft::propose proposal(const std::string& bytes) { return {{raft::entry_data(bytes)}}; }
 };
 
 append_request heartbeat(std::uint64_t sequence) { return {{1}, {sequence}, {}, {}, {}, {}}; }

@@ -1,10 +1,13 @@
 // End-to-end tests of `troupe-sim drill`.
 
+#include "actors/trace/decisions.hpp"
 #include "app/sim/system/file_descriptor.hpp"
 #include "test/app/sim_support.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
+#include <filesystem>
+#include <sstream>
 #include <sys/stat.h>
 
 namespace troupe::test::drill_command_test {
@@ -31,6 +34,22 @@ const std::string good = "# All is well\nstart 3 replicas\nelect 1\ndeliver all\
 const std::string bad = "# All is not well\nstart 3 replicas\nelect 1\nexpect commit 1: 1\n";
 
 } // namespace
+
+TEST_CASE("a drill or a unit test of the core expects each act of a decision, and each reason") {
+  std::string checks; // the words of all lines that expect a decision, each between two spaces
+  for (const auto* const folder : {TROUPE_TEST_DIR "/drills", TROUPE_TEST_DIR "/protocol/raft"})
+    for (const auto& file : std::filesystem::directory_iterator(folder)) {
+      std::istringstream lines(file_contents(file.path()));
+      for (std::string line; std::getline(lines, line);)
+        if (line.starts_with("expect decision ") || contains(line, "act::") || contains(line, "because::"))
+          checks += line + ' ';
+    }
+  std::ranges::replace_if(
+      checks, [](unsigned char letter) { return std::isalpha(letter) == 0 && letter != '_'; }, ' ');
+  for (const auto* const names : {&trace::act_names(), &trace::reason_names()})
+    for (const auto name : *names)
+      CHECK_MESSAGE(contains(checks, ' ' + std::string(name) + ' '), name);
+}
 
 TEST_CASE("troupe-sim drill: prints one line per passing drill") {
   const temp_directory dir;

@@ -105,6 +105,7 @@ def cited_drills():
 def check(mutants):
     named = {drill for mutant in mutants for drill in mutant.drills}
     problems = [f"{path} cites the drill {drill}, which no mutant names" for drill, path in cited_drills() if drill not in named]
+    problems += [f"{mutant.name} names both drills and a unit test" for mutant in mutants if mutant.drills and mutant.unit_test != "-"]
     problems += [f"there is no drill {drill}" for drill in named if not (ROOT / f"test/drills/{drill}.txt").exists()]
     for mutant in mutants:
         try:

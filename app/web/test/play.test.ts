@@ -113,7 +113,7 @@ pageTest("a thousand random actions cause no error, and going back restores each
   const { changes, lost, failures } = await page.evaluate(async (random) => {
     const pick = <T>(all: ArrayLike<T>) => all[(random = (random * 48271) % 0x7fffffff) % all.length];
     const at = (selector: string) => document.querySelector<HTMLInputElement>(selector)!;
-    const state = () => at("#text").value + ["#ring", "#logs", "#requests", "#events", "#notes", "#time"].map((id) => at(id).textContent).join();
+    const state = () => at("#text").value + ["#ring", "#logs :is(.entry, .commit, .values)", "#requests", "#events", "#notes", "#time"].flatMap((selector) => [...document.querySelectorAll(selector)].map((e) => e.textContent)).join();
     const press = async (target: Element) => {
       target.dispatchEvent(new MouseEvent("click"));
       while (document.body.ariaBusy === "true") await new Promise((done) => setTimeout(done));
@@ -183,7 +183,7 @@ pageTest("after a crash of the leader, a follower that is timed out wins; beside
   }
   await click(page, ".replica.follower", "#timeout");
   await withMouse(page, "deliver pre_vote_request");
-  assert.match(await text(page, "#notes"), /sticks to its leader/);
+  assert.match(await text(page, "#event-section"), /sticks to its leader/);
   await click(page, '#messages button:has-text("(no)")');
   assert.match(await text(page, "#fields"), /refuses \d its pre-vote: it heard from a leader only .* ago \(thesis 4.2.3\)/);
 });
@@ -193,7 +193,7 @@ pageTest("each event of each lesson has a reason and its source, and each differ
   for (let lesson = 1; lesson <= lessons.length; ++lesson) {
     const own: string[] = [];
     for (await startLesson(page, lesson); ; await click(page, "#next")) {
-      for (const event of await page.locator("#events .fresh").allTextContents()) assert.match(event, /: .+ \((sections?|thesis|figure) \d[^)]*\)\.$|rejects: /);
+      for (const event of await page.locator("#events .fresh").allTextContents()) assert.match(event, /: .+ \((sections?|thesis|figure) \d[^)]*\)\.$/);
       own.push(...(await page.locator("#notes p").allTextContents()));
       if (await page.isHidden("#next")) break;
     }
@@ -223,7 +223,7 @@ pageTest("the page draws votes, election timeouts, next and match indexes, and t
 
 pageTest("the page draws snapshots, learners and removed replicas", async (page) => {
   await startLesson(page, 7, 1);
-  assert.equal(await page.locator("#logs .snapshot").count(), 2);
+  assert.equal(await page.locator("#logs .follower .snapshot, #logs .leader .snapshot").count(), 2);
   assert.match(await text(page, "#events"), /1 takes a snapshot up to index 2/);
   await startLesson(page, 8, 1);
   assert.match(await text(page, "#replica-4.learner"), /learner/);

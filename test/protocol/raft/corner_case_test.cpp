@@ -67,6 +67,12 @@ TEST_CASE("a late vote cannot commit the winner's own entries") {
   CHECK(node->commit_index() == log_index{});
 }
 
+TEST_CASE("a message without a sender is rejected, and not taken for one of an unknown leader") {
+  core_fixture node;
+  node.campaign();
+  CHECK(node.step(raft::received{no_replica, timeout_now{{1}}}).input_error == "message without a sender");
+}
+
 TEST_CASE("without a stagger, a closed connection starts no election") {
   core_fixture node(3, {.lease = 0s});
   node.receive(1, make_append(1, 1, {}, 0));

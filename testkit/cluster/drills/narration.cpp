@@ -18,6 +18,8 @@ std::string_view difference_in(const raft::decision& made) {
   const auto why = made.why.kind;
   if (why == because::recent_leader || why == because::recent_restart || why == because::is_leader)
     return "stickiness";
+  if (why == because::voter_knows_commit)
+    return "vote_commit";
   if (why == because::quorum_lost)
     return "check_quorum";
   return made.what == act::asks_for_pre_votes ? "pre_vote" : "";
@@ -61,6 +63,15 @@ void runner::narrate_step(replica_id id, const raft::effects& effects) {
         if (to == made.peer && explains_message(made.what))
           unsent_reasons_[{id, to, describe(message)}] = sentence;
   }
+  if (const auto& lost = effects.lost_entries)
+    narrate({.text = fmt::format("{} cannot use {}", number_of(id), number_of(lost->follower)),
+             .reason = fmt::format("that follower had acknowledged entry {}, and no longer has it. Raft "
+                                   "assumes that disks remember (section 2)",
+                                   lost->match.value)});
+  else if (effects.input_error)
+    narrate(
+        {.text = fmt::format("{} rejects: {}{}", number_of(id), rejections_[id],
+                             effects.input_error->starts_with("no change before") ? " (thesis 4.1)." : "")});
   const bool is_leaders_own =
       std::ranges::count(effects.decisions, act::stores_entries, &raft::decision::what) == 0;
   for (const auto& entry : effects.write.entries) {
@@ -105,7 +116,8 @@ void runner::narrate_processes() {
     if (before == state || before.empty())
       continue;
     const auto* const reason =
-        state == "down"     ? "only its term, its vote and its log remain, on its disk (figure 2)"
+        state == "down" ? "only its disk remains, with its term, vote and log, any snapshot, and a commit "
+                          "index that saves time (figure 2)"
         : state == "paused" ? "to the others, that looks like a crash (section 5.5)"
         : before == "down"
             ? "it reads its disk, and begins as a follower (section 5.2)"

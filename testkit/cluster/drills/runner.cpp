@@ -80,12 +80,10 @@ void runner::on_step(replica_id id, const raft::effects& effects) {
     if (options_.logger)
       log_event(trace::describe(made, id, format_id));
   }
+  if (effects.input_error)
+    rejections_[id] = renumber_ids(*effects.input_error, cluster_.ids().size());
   if (options_.narrator)
     narrate_step(id, effects);
-  if (effects.input_error) {
-    rejections_[id] = renumber_ids(*effects.input_error, cluster_.ids().size());
-    narrate({.text = fmt::format("{} rejects: {}", number_of(id), rejections_[id])});
-  }
 }
 
 std::optional<failure> runner::run_drill() {

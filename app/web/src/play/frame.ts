@@ -79,7 +79,7 @@ export interface Narration {
   time: number;
   text: string;
   /** Set on the first event that shows this difference from the paper. */
-  difference?: "pre_vote" | "stickiness" | "check_quorum" | "commit_notice" | "members";
+  difference?: "pre_vote" | "stickiness" | "check_quorum" | "commit_notice" | "vote_commit" | "members";
 }
 
 /** A drill's moments, with frames for some of them. */

@@ -76,6 +76,7 @@ const differences: Record<NonNullable<Narration["difference"]>, string> = {
   stickiness: "In figure 2, any request with a higher term deposes the leader. Here a replica sticks to its leader, and supports no candidate for one election timeout after hearing from it. Section 6 of the paper adds that rule for removed servers.",
   check_quorum: "In the paper, a leader that is cut off keeps its role until it sees a later term. Here it steps down once no majority has responded for an election timeout. That is called check-quorum.",
   commit_notice: "In the paper, followers learn the commit index from the next append. Troupe also has a short message for it, the commit notice, so that they can apply entries sooner.",
+  vote_commit: "In the paper, a new leader learns which entries are committed only by committing one of its own term. In Troupe, a vote also carries the voter's commit index. That counts no copies: it passes on what an earlier leader has decided, and saves repeated replies.",
   members: "Section 6 of the paper changes the members in two phases, with a joint consensus. Troupe follows the thesis, and changes one voter at a time.",
 };
 
