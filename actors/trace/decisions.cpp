@@ -46,7 +46,7 @@ constexpr std::array acts{
     TROUPE_ACT(stores_entries, "stores entries from {peer}, up to index {index}"),
     TROUPE_ACT(refuses_append, "refuses an append from {peer}"),
     TROUPE_ACT(truncates, "discards its entries from index {index} on"),
-    TROUPE_ACT(backs_up, "goes back to index {index} for {peer}"),
+    TROUPE_ACT(backs_up, "goes back for {peer}, and sends from index {index} on"),
     TROUPE_ACT(commits, "commits up to index {index}"),
     TROUPE_ACT(holds_back_commit, "does not commit entry {index} yet"),
     TROUPE_ACT(delays_read, "makes a read wait"),
@@ -72,7 +72,7 @@ constexpr std::array reasons{
 
     TROUPE_REASON(could_win, "thesis 9.6", "it sticks to no leader, and {peer}'s log is at least as up to date as its own"),
     TROUPE_REASON(first_eligible, "sections 5.2 and 5.4.1", "it has voted for nobody else in term {own_term}, and {peer}'s log is at least as up to date as its own"),
-    TROUPE_REASON(term_begun, "thesis 9.6", "{peer} wants to begin term {term}, but it is already in term {own_term}"),
+    TROUPE_REASON(term_begun, "thesis 9.6", "{peer} wants to begin term {term}, but term {own_term} has already begun"),
     TROUPE_REASON(is_leader, "thesis 4.2.3", "it is still the leader"),
     TROUPE_REASON(recent_leader, "thesis 4.2.3", "it heard from a leader only {time} ago"),
     TROUPE_REASON(recent_restart, "thesis 4.2.3 and 6.4.1", "it restarted only {time} ago, and may have heard from a leader just before"),

@@ -7,7 +7,7 @@ import { click } from "./playground";
 /** Delivers or drops the messages of one type, one row at a time. */
 async function handleMessages(page: Page, [verb, isOldest, type, senders, receivers]: string[]): Promise<void> {
   const anyOf = (numbers?: string) => (numbers ? `[${numbers}]` : "\\d");
-  const rows = page.locator(".message", { hasText: new RegExp(`^${anyOf(senders)} → ${anyOf(receivers)} ${type}(?! \\(link is cut)`) });
+  const rows = page.locator(".message", { hasText: new RegExp(`^${anyOf(senders)} → ${anyOf(receivers)} [^(]*$`), has: page.locator(`[title^="Show this ${type},"]`) });
   assert.ok((await rows.count()) > 0, `no ${type} is in flight`);
   do await click(page, `#${await rows.first().locator(`button:text-is("${verb}")`).getAttribute("id")}`);
   while (!isOldest && (await rows.count()) > 0);

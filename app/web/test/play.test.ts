@@ -184,7 +184,7 @@ pageTest("after a crash of the leader, a follower that is timed out wins; beside
   await click(page, ".replica.follower", "#timeout");
   await withMouse(page, "deliver pre_vote_request");
   assert.match(await text(page, "#event-section"), /sticks to its leader/);
-  await click(page, '#messages button:has-text("(no)")');
+  await click(page, '#messages button:has-text(": no")');
   assert.match(await text(page, "#fields"), /refuses \d its pre-vote: it heard from a leader only .* ago \(thesis 4.2.3\)/);
 });
 
@@ -202,7 +202,7 @@ pageTest("each event of each lesson has a reason and its source, and each differ
   }
   await load(page, "start 3 replicas\nelect 1\ndeliver all\n");
   await click(page, "#replica-1", "#isolate", "#run");
-  assert.match(await text(page, "#notes"), /check-quorum/);
+  assert.match(await text(page, "#notes"), /Check-quorum/);
   assert.equal(notes.size, 4);
 });
 
@@ -217,7 +217,7 @@ pageTest("the page draws votes, election timeouts, next and match indexes, and t
   assert.deepEqual(await page.locator(".follower .next-index").allTextContents(), ["3", "3"]);
   const centre = async (selector: string) => page.locator(selector).last().evaluate((e) => Math.round(e.getBoundingClientRect().x + e.getBoundingClientRect().width / 2));
   assert.equal(await centre(".follower .match"), await centre(".follower .entry"));
-  await click(page, '#messages button:has-text("append_request")');
+  await click(page, '#messages button:has-text("append entry 2")');
   assert.match(await text(page, "#fields"), /Entry 2 of term 1: put x=1/);
 });
 

@@ -116,8 +116,7 @@ void runner::narrate_processes() {
     if (before == state || before.empty())
       continue;
     const auto* const reason =
-        state == "down" ? "only its disk remains, with its term, vote and log, any snapshot, and a commit "
-                          "index that saves time (figure 2)"
+        state == "down" ? "only its disk remains, with its term, its vote, and its log or snapshot (figure 2)"
         : state == "paused" ? "to the others, that looks like a crash (section 5.5)"
         : before == "down"
             ? "it reads its disk, and begins as a follower (section 5.2)"
@@ -129,7 +128,9 @@ void runner::narrate_processes() {
 void runner::narrate_reply(replica_id from, const tracked_request& request, const std::string& reply,
                            bool is_repeat) {
   const auto* const reason =
-      is_repeat                       ? "it does not know that the client has had this answer (section 8)"
+      is_repeat ? "it does not know that the client has had this answer (section 8)"
+      : reply.starts_with("redirect") && logged_mids_.contains(request.mid)
+          ? "it does not lead now, and so cannot finish the request (sections 5.1 and 8)"
       : reply.starts_with("redirect") ? "only the leader serves clients (sections 5.1 and 8)"
       : reply == "fail" ? "it cannot take the request now, and the client may try again (section 8)"
       : request.command[0] == "GET"

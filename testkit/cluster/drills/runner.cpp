@@ -172,6 +172,10 @@ void runner::fire_election_timeout(replica_id id) {
   auto jump = std::max(core.next_deadline() - local_now, duration::zero());
   if (core.role() != raft::role_kind::follower)
     jump = std::max(jump, core.settings().election_timeout_max);
+  narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
+                               jump / std::chrono::milliseconds(1)),
+           .reason = "that ends its election timeout (section 5.2)",
+           .is_detail = true});
   cluster_.advance_clock(id, jump);
   run_until_idle();
 }
@@ -183,8 +187,13 @@ void runner::expire_stickiness(replica_id id) {
   const auto& core = cluster_.core(id);
   const auto sticky_until = core.last_leader_contact() + core.settings().election_timeout_min;
   const auto local_now = cluster_.clock(id).to_local(cluster_.now());
-  if (sticky_until > local_now)
+  if (sticky_until > local_now) {
+    narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
+                                 (sticky_until - local_now) / std::chrono::milliseconds(1)),
+             .reason = "after that long without a leader, it is free to vote (thesis 4.2.3)",
+             .is_detail = true});
     cluster_.advance_clock(id, sticky_until - local_now);
+  }
   run_until_idle();
 }
 

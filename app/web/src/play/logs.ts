@@ -55,7 +55,7 @@ export function drawLogs(frame: Frame, choice: Choice): void {
   indexes.append(...Array.from({ length: count }, (_, i) => element("span", "", String(first + i))));
   table.replaceChildren(row("row heading", ["", "commit", "next▲", "match●", "values"], indexes), ...replicas.map((replica) => {
     const progress = leader?.followers?.find((follower) => follower.number === replica.number);
-    const texts = [replica.number, replica.commit, progress?.next ?? "", progress?.match ?? "", replica.values.join(" ")];
+    const texts = [replica.number, replica.role === "down" ? "" : replica.commit, progress?.next ?? "", progress?.match ?? "", replica.values.join(" ")];
     return row(`row ${replica.role} ${replica.membership}`, texts, drawLog(replica, progress, first, count));
   }));
   find("#log-note").textContent = [leader && `Next and match are those of leader ${leader.number}.`, first > 1 && `Entries before ${first} are out of view.`].filter(Boolean).join(" ");

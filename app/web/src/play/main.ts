@@ -84,7 +84,8 @@ function bindKeys(): void {
     const isSliderKey = target === input("slider") && key.length > 1;
     if (ctrlKey || metaKey || altKey || help.open || isSliderKey || (target as Element).matches("input:not(#slider), textarea")) return;
     if (/^[1-9]$/.test(key)) playground.choose({ replica: Number(key) });
-    const forward = find("#next").hidden ? "step" : "next"; // a presenter's remote sends PageDown
+    const isInLesson = find("#caption b").textContent !== "" && !find("#next").textContent!.startsWith("Return");
+    const forward = isInLesson ? "next" : "step"; // a presenter's remote sends PageDown
     const id = key === "ArrowRight" || key === "PageDown" ? forward : buttons[key.toLowerCase()];
     if (id || (key.length === 1 && key !== " ")) event.preventDefault(); // or a menu with the focus chooses an option
     document.getElementById(id)?.click();

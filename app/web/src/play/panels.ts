@@ -39,6 +39,15 @@ function drawControls(frame: Frame, choice: Choice, actions: Actions): void {
   find("#links").replaceChildren("Links", ...links, offer("isolate", "Cut all", `cut ${number} from all`), offer("heal", "Heal all", "heal", { disabled: !frame.cuts }));
 }
 
+/** What tells a message from the others of its link, in few letters. */
+function labelOf(message: Message): string {
+  const type = typeOf(message);
+  const indexes = (message.entries ?? []).map((entry) => entry.index);
+  if (type === "append_request") return indexes.length === 0 ? "heartbeat" : `append ${indexes.length > 1 ? "entries" : "entry"} ${[...new Set([indexes[0], indexes.at(-1)])].join("–")}`;
+  const words = type.replace("pre_", "pre-").replaceAll("_", " ");
+  return type.endsWith("vote_reply") ? words.replace(" reply", isRefusal(message) ? ": no" : ": yes") : words;
+}
+
 function messageDetails(message: Message): HTMLElement {
   const fields = message.text.slice(typeOf(message).length).replace(/ (\d+)/g, "=$1");
   const entries = (message.entries ?? []).map((entry) => element("p", "", `Entry ${entry.index} of term ${entry.term}: ${entry.text}`));
@@ -48,14 +57,14 @@ function messageDetails(message: Message): HTMLElement {
 function drawMessages(frame: Frame, choice: Choice, actions: Actions): void {
   const count = frame.message_count > frame.messages.length ? `the oldest ${frame.messages.length} of ${frame.message_count}` : frame.message_count || "none";
   find("#message-count").textContent = `(${count})`;
-  find("#all-messages").replaceChildren(...["deliver", "drop"].map((verb) => button(`${verb}-all`, `${verb} all`, () => actions.run(`${verb} all`), { disabled: frame.message_count === 0 })));
+  const offer = (id: string, label: string, statement: string) => button(id, label, () => actions.run(statement), { title: statement, disabled: frame.message_count === 0 });
+  find("#all-messages").replaceChildren(offer("deliver-these", "deliver these", "deliver all in flight"), offer("deliver-all", "and all replies", "deliver all"), offer("drop-all", "drop these", "drop all"));
   find("#cuts").textContent = frame.cuts && `Cut (dashed): ${frame.cuts}`;
   find("#messages").replaceChildren(...frame.messages.flatMap((message, position) => {
-    const { number, from, to, text, is_blocked } = message;
+    const { number, from, to, is_blocked } = message;
     const isChosen = number === choice.message;
-    const remark = is_blocked ? " (link is cut)" : isRefusal(message) ? " (no)" : / entries 0/.test(text) ? " (heartbeat)" : "";
     const row = holding(element("div", "message"),
-      button(`inspect-${position}`, `${from} → ${to} ${typeOf(message)}${remark}`, () => actions.choose({ message: isChosen ? 0 : number }), { ariaPressed: String(isChosen), title: `Show message ${number}, and the reason for it` }),
+      button(`inspect-${position}`, `${from} → ${to} ${labelOf(message)}${is_blocked ? " (cut)" : ""}`, () => actions.choose({ message: isChosen ? 0 : number }), { ariaPressed: String(isChosen), title: `Show this ${typeOf(message)}, and the reason for it` }),
       ...["deliver", "drop", "duplicate"].map((verb) => button(`${verb}-${position}`, verb, () => actions.run(`${verb} message ${number}`), { className: "action", disabled: is_blocked && verb !== "drop" })));
     return isChosen ? [row, messageDetails(message)] : [row];
   }));
@@ -72,12 +81,12 @@ function fateOf({ is_write, is_committed, was_logged, may_return, logs }: Client
 }
 
 const differences: Record<NonNullable<Narration["difference"]>, string> = {
-  pre_vote: "In the paper, a replica whose timeout ends becomes a candidate at once. Troupe first asks whether it could win, so that a replica that is cut off does not keep raising its term.",
-  stickiness: "In figure 2, any request with a higher term deposes the leader. Here a replica sticks to its leader, and supports no candidate for one election timeout after hearing from it. Section 6 of the paper adds that rule for removed servers.",
-  check_quorum: "In the paper, a leader that is cut off keeps its role until it sees a later term. Here it steps down once no majority has responded for an election timeout. That is called check-quorum.",
-  commit_notice: "In the paper, followers learn the commit index from the next append. Troupe also has a short message for it, the commit notice, so that they can apply entries sooner.",
-  vote_commit: "In the paper, a new leader learns which entries are committed only by committing one of its own term. In Troupe, a vote also carries the voter's commit index. That counts no copies: it passes on what an earlier leader has decided, and saves repeated replies.",
-  members: "Section 6 of the paper changes the members in two phases, with a joint consensus. Troupe follows the thesis, and changes one voter at a time.",
+  pre_vote: "Pre-votes. In the paper, a replica whose timeout ends becomes a candidate at once. Troupe first asks whether it could win, so that a replica that is cut off does not keep raising its term.",
+  stickiness: "Stickiness. In figure 2, any request with a higher term deposes the leader. Here a replica sticks to its leader, and supports no candidate for one election timeout after hearing from it. Section 6 of the paper adds that rule for removed servers.",
+  check_quorum: "Check-quorum. In the paper, a leader that is cut off keeps its role until it sees a later term. Here it steps down once no majority has responded for an election timeout.",
+  commit_notice: "Commit notices. In the paper, followers learn the commit index from the next append. Troupe also has a short message for it, so that they can apply entries sooner.",
+  vote_commit: "Votes with a commit index. In the paper, a new leader learns which entries are committed only by committing one of its own term. In Troupe, a vote also carries the voter's commit index. That counts no copies: it passes on what an earlier leader has decided, and saves repeated replies.",
+  members: "Changes of members. Section 6 of the paper changes the members in two phases, with a joint consensus. Troupe follows the thesis, and changes one voter at a time.",
 };
 
 /** @param events  oldest first; the last `fresh` of them have led to this moment */
