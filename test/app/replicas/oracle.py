@@ -240,5 +240,5 @@ def children_report_their_status():
 def children_share_files():
     write("script", "#!/bin/sh\ncat file; echo new >alias/log\n")
     os.chmod("script", 0o755)
-    # With `cwd`, every Python learns of a failed exec through a pipe. 3.13 would use posix_spawn; see docs/simulator.md.
+    # With `cwd`, every Python learns of a failed exec through a pipe. 3.13 would use posix_spawn; see docs/reference/virtual-time.md.
     yield subprocess.check_output("./script"), *(outcome(subprocess.run, name, cwd=".") for name in ("./missing", "./file"))
