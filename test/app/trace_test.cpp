@@ -8,6 +8,7 @@
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <filesystem>
+#include <sstream>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -414,7 +415,13 @@ TEST_CASE("trace: show --follow prints new records until the end record") {
   std::ofstream growing(dir / "growing.jsonl", std::ios::binary);
   growing << lines[0] << lines[1] << std::flush;
   process follower({TROUPE_TRACE, "show", "--follow", "growing.jsonl"}, dir.path());
-  const auto shown = [&] { return static_cast<std::size_t>(std::ranges::count(follower.out(), '\n')); };
+  const auto shown = [&] { // the lines of a record's decisions are indented
+    std::istringstream out(follower.out());
+    std::size_t records = 0;
+    for (std::string line; std::getline(out, line);)
+      records += line.starts_with(' ') ? 0U : 1U;
+    return records;
+  };
   CHECK(eventually([&] { return shown() == 1; })); // without the header
   // A partial line is not printed until it is complete.
   const auto half = lines[2].size() / 2;
