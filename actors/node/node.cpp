@@ -226,8 +226,10 @@ void node::process::hand_over() {
   changed_.wait_for(lock, grace_period,
                     [this] { return !has_requests_ || status_.phase != node_phase::ready; });
   asio::post(parts_->raft_thread.io(), [this] {
-    if (parts_->runtime->can_hand_over())
-      parts_->runtime->replica()->transfer_leadership();
+    if (!parts_->runtime->can_hand_over())
+      return;
+    log(log_level::info, "shutting down: handing over the leadership");
+    parts_->runtime->replica()->transfer_leadership();
   });
   const bool was_leader = status_.leader == options_.name;
   changed_.wait_for(lock, grace_period, [&] {

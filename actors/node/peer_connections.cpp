@@ -393,11 +393,11 @@ void peer_connections::on_closed(connection& source, const std::string& violatio
       return fail(*to, fmt::format("a node of that name gives its address as {}. Every initial_cluster must "
                                    "spell a node's address in the same way",
                                    printable(namesake->endpoint.address)));
-    const auto* const usual =
-        to->state == outbound_state::open
-            ? "the connection has closed"
-            : "it closes the connection without an answer. It may be another program, or it may not "
-              "accept this node's use of TLS, or its certificate";
+    const auto* const usual = to->state == outbound_state::open
+                                  ? "the connection has closed"
+                                  : "it closes the connection without an answer. It may be shutting down, be "
+                                    "another program, or not "
+                                    "accept this node's use of TLS, or its certificate";
     return fail(*to, violation.empty() ? usual : violation);
   }
   auto* const from = find(&peer::inbound, source);

@@ -39,6 +39,7 @@ struct leader_period {
   std::int64_t to = 0;
   std::string leader;
   std::uint64_t term = 0;
+  bool is_from_before_trace = false;
   /// These two are empty if the trace does not say.
   std::string campaigned_because = {};
   std::string ended_because = {};
@@ -59,13 +60,18 @@ void track_leadership(trace_stats& stats, const trace::trace_record& record,
                       std::map<std::string, std::uint64_t>& terms, std::set<std::uint64_t>& campaigns,
                       std::map<std::string, std::size_t>& open_periods) {
   const auto change = trace::parse(record.raft);
+  // A recording can begin long after an election, with the role that the replica has by then.
+  const bool is_found_in_role =
+      !terms.contains(record.replica) &&
+      std::ranges::count(record.decisions, raft::act::becomes_leader, &raft::decision::what) == 0 &&
+      record.type != "start";
   auto& term = terms[record.replica];
   if (change.has("term"))
     term = change["term"].number();
   if (!change.has("role"))
     return;
   const auto& role = change["role"].text;
-  if (role == "candidate" || role == "leader")
+  if (role == "candidate" || (role == "leader" && !is_found_in_role))
     campaigns.insert(term);
   if (const auto found = open_periods.find(record.replica); found != open_periods.end()) {
     stats.leader_periods[found->second].to = record.begin;
@@ -73,7 +79,7 @@ void track_leadership(trace_stats& stats, const trace::trace_record& record,
   }
   if (role == "leader") {
     open_periods[record.replica] = stats.leader_periods.size();
-    stats.leader_periods.push_back({record.begin, 0, record.replica, term});
+    stats.leader_periods.push_back({record.begin, 0, record.replica, term, is_found_in_role});
   }
 }
 
@@ -192,6 +198,8 @@ void print_text(trace_stats& stats) {
                format_seconds(period.from - stats.start_time),
                period.to == 0 ? "to the end"
                               : fmt::format("to {}", format_seconds(period.to - stats.start_time)));
+    if (period.is_from_before_trace)
+      fmt::print("            it was already leading when its trace began\n");
     if (!period.campaigned_because.empty())
       fmt::print("            it campaigned because {}\n", period.campaigned_because);
     if (!period.ended_because.empty())
@@ -257,6 +265,8 @@ void add_stats(CLI::App& app, exit_status& status) {
     auto stats = compute_stats(timeline);
     if (!options->json)
       print_member_names(timeline);
+    if (const auto missing = trace::missing_members(timeline.files()); !missing.empty())
+      fmt::print(stderr, "troupe-trace: there is no file of {}, so a leader may be missing\n", missing);
     options->json ? print_json(stats) : print_text(stats);
     status = success;
   });

@@ -125,8 +125,10 @@ pageTest("a thousand random actions cause no error, and going back restores each
     for (let round = 0; round < 10; ++round) {
       const states: string[] = [];
       let isWiped = false;
+      // Chance alone rarely strands a put at a leader that is then replaced.
+      const opening = round % 2 === 1 ? ["#run", ".replica.leader", "#isolate", "#put", "#run", "#put"] : [];
       for (let actions = 0; actions < 100; ) {
-        const target = pick(document.querySelectorAll(`:is(${pick(kinds)}):not(:disabled)`));
+        const target = pick(document.querySelectorAll(`:is(${opening.shift() ?? pick(kinds)}):not(:disabled)`));
         if (!target || (target.id === "wipe" && round % 3 > 0)) continue;
         const [earlier, drill, earlierFates] = [state(), at("#text").value, fates()];
         const retried = target.id.startsWith("follow-") ? earlierFates.length - 1 - Number(target.id.slice(7)) : -1;
