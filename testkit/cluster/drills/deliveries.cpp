@@ -20,8 +20,10 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
     return;
   if (is_client(to))
     return on_reply(from, to, *envelope);
-  if (is_client(from) && cluster_.running(to))
+  if (is_client(from) && cluster_.running(to)) {
     unanswered_[{envelope->mid.value_or(""), to}] = cluster_.incarnation(to);
+    lost_mids_.erase(envelope->mid.value_or(""));
+  }
   if (is_client(from))
     return log_event(
         fmt::format("client -> {}  {} {}", format_id(to), envelope->type, envelope->mid.value_or("")));

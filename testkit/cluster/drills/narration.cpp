@@ -154,8 +154,11 @@ void runner::mark_moment(std::string shortened_statement) {
 void runner::report_moment(const moment& reached) {
   shown_steps_ = cluster_.steps();
   unshown_event_at_ = never;
-  if (options_.on_moment)
-    options_.on_moment(reached);
+  if (!options_.on_moment)
+    return;
+  if (reached.is_end)
+    note_lost_requests();
+  options_.on_moment(reached);
 }
 
 } // namespace troupe::testkit::drills

@@ -124,6 +124,8 @@ class runner {
   void write_replica(json::json_writer& out, replica_id id);
   void write_message(json::json_writer& out, const held_message& message);
   std::set<std::string> revivable_mids();
+  std::multiset<std::string> mids_in_logs();
+  void note_lost_requests();
   void write_requests(json::json_writer& out);
   void fire_election_timeout(replica_id id);
   void expire_stickiness(replica_id id);
@@ -157,7 +159,8 @@ class runner {
   instant unshown_event_at_ = never; ///< the time of the first event since then
   /// The requests that a router has got and not answered, by MID and replica, with that one's incarnation.
   std::map<std::pair<std::string, replica_id>, std::uint64_t> unanswered_;
-  std::set<std::string> logged_mids_;          ///< that the narrator has seen in a log
+  std::set<std::string> logged_mids_; ///< that the narrator has seen in a log
+  std::set<std::string> lost_mids_;   ///< that nothing can bring back, unless their clients send them again
   std::map<std::string, replica_id> repliers_; ///< by MID; a repeated ok does not count
   client_names clients_;
   std::vector<json::codec> codecs_;               ///< one for each replica

@@ -229,6 +229,29 @@ std::set<std::string> runner::revivable_mids() {
   return mids;
 }
 
+std::multiset<std::string> runner::mids_in_logs() {
+  std::multiset<std::string> mids;
+  for (const auto id : cluster_.ids())
+    mids.merge(mids_in(visible_state(cluster_, id).entries));
+  return mids;
+}
+
+/// `revivable_mids` errs on the safe side, for example while a replica is paused. So a loss is noted when it
+/// is certain.
+void runner::note_lost_requests() {
+  std::set<std::string> open;
+  for (const auto& request : cluster_.requests())
+    if (!request.replied_at && logged_mids_.contains(request.mid) && !lost_mids_.contains(request.mid))
+      open.insert(request.mid);
+  if (open.empty())
+    return;
+  auto alive = mids_in_logs();
+  alive.merge(revivable_mids());
+  alive.merge(mids_in(cluster_.committed()));
+  std::erase_if(open, [&](const auto& mid) { return alive.contains(mid); });
+  lost_mids_.merge(open);
+}
+
 void runner::write_message(json::json_writer& out, const held_message& message) {
   const auto decoded = try_decode(message.to, message.bytes);
   out.member("number", message.number);
@@ -246,9 +269,7 @@ void runner::write_message(json::json_writer& out, const held_message& message) 
 void runner::write_requests(json::json_writer& out) {
   const auto revivable = revivable_mids();
   const auto committed = mids_in(cluster_.committed());
-  std::multiset<std::string> logged;
-  for (const auto id : cluster_.ids())
-    logged.merge(mids_in(visible_state(cluster_, id).entries));
+  const auto logged = mids_in_logs();
   const auto& all = cluster_.requests();
   const std::vector latest(all.rbegin(),
                            all.rbegin() + std::min<std::ptrdiff_t>(max_listed, std::ssize(all)));
@@ -261,7 +282,7 @@ void runner::write_requests(json::json_writer& out) {
     out.member("reply", replies.empty() ? "" : printable(replies.back()));
     out.member("replier", replies.empty() ? 0 : number_of(repliers_[request.mid]));
     out.member("was_logged", logged_mids_.contains(request.mid));
-    out.member("may_return", revivable.contains(request.mid));
+    out.member("may_return", revivable.contains(request.mid) && !lost_mids_.contains(request.mid));
     out.member("is_write", request.command[0] != "GET");
     out.member("is_committed", committed.contains(request.mid));
     out.member("logs", logged.count(request.mid));
