@@ -314,15 +314,6 @@ bool core_cluster::run_until(const std::function<bool()>& condition, duration li
   return true;
 }
 
-void core_cluster::deliver_all() {
-  while (!network.empty()) {
-    auto message = std::move(network.front());
-    network.erase(network.begin());
-    if (message.to.value < size() && replicas_[message.to.value].up)
-      step(message.to.value, raft::received{message.from, std::move(message.message)});
-  }
-}
-
 std::optional<std::size_t> core_cluster::leader() const {
   std::optional<std::size_t> found;
   for (std::size_t i = 0; i < size(); ++i)

@@ -113,8 +113,6 @@ class core_cluster {
   void run_for(duration span);
   /// Runs until the condition holds. Returns false if `limit` elapses first.
   bool run_until(const std::function<bool()>& condition, duration limit = 30s);
-  /// Delivers messages until none is in flight, without advancing time.
-  void deliver_all();
   /// The running leader with the highest term, if any.
   std::optional<std::size_t> leader() const;
   /// Runs until there is a leader that has committed an entry of its term. Fails the test if there is none.

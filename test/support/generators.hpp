@@ -18,11 +18,6 @@ rc::Gen<std::uint64_t> between(std::uint64_t low, std::uint64_t high);
 /// Biased towards small values and UINT64_MAX.
 rc::Gen<std::uint64_t> at_least(std::uint64_t low);
 
-template <class Number>
-rc::Gen<Number> number_from(std::uint64_t low) {
-  return rc::gen::map(at_least(low), [](std::uint64_t n) { return Number{n}; });
-}
-
 // Text
 
 /// Valid UTF-8, biased towards JSON escapes and multi-byte characters.
