@@ -1,5 +1,5 @@
 #pragma once
-// See "The list overrides remembered addresses" in server/docs/design/identity.md.
+// See server/docs/design/identity.md.
 
 #include "protocol/added_field.hpp"
 #include "protocol/cluster/bootstrap_messages.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // How the cluster presents itself to clients. INFO, ROLE, HELLO, CLUSTER and SENTINEL all report a
-// `topology_view`, so they agree. See server/docs/design/clients.md.
+// `topology_view`, so they agree. See server/docs/operating/clients.md.
 
 #include "server/cluster/member_condition.hpp"
 

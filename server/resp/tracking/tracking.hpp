@@ -1,6 +1,6 @@
 #pragma once
 // CLIENT TRACKING: tells clients when the keys that they may have cached change. See
-// server/docs/design/clients.md.
+// server/docs/redis.md.
 
 #include "server/resp/peers/peer_clients.hpp"
 #include "server/resp/tracking/redirect_queue.hpp"

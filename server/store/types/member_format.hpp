@@ -1,6 +1,6 @@
 #pragma once
 // The parts of a value in snapshots and in the chunks of a slot, with their ranges. The loader and the
-// verifier both parse them here. server/docs/internals/format_limits.md lists the commands that reach each
+// verifier both parse them here. server/docs/internals/formats.md lists the commands that reach each
 // limit.
 
 #include "protocol/snapshot_format.hpp"

@@ -1,4 +1,4 @@
-// The loader accepts whatever commands can build. server/docs/internals/format_limits.md lists the limits.
+// The loader accepts whatever commands can build. server/docs/internals/formats.md lists the limits.
 
 #include "server/cluster/shards/shard_validation.hpp"
 #include "server/sim/command_generator.hpp"
