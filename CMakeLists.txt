@@ -11,7 +11,7 @@ if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux)
   message(FATAL_ERROR "Troupe needs Linux, but this is ${CMAKE_SYSTEM_NAME}. ${troupe_container_hint}")
 endif()
 
-option(TROUPE_BUILD_SERVER "Build server/ (needs Lua, OpenSSL, LibLZF, jemalloc and spdlog)" ${PROJECT_IS_TOP_LEVEL})
+option(TROUPE_BUILD_SERVER "Build server/ (needs Lua, OpenSSL, LibLZF, jemalloc and spdlog)" OFF)
 option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(TROUPE_FAST_REBUILDS "Use precompiled headers, and a faster linker if one is installed" OFF)
 option(TROUPE_WERROR "Treat warnings as errors" OFF)

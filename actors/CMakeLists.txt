@@ -11,7 +11,7 @@ troupe_library(troupe_consensus INSTALL PRECOMPILE caf
 
 # A replica: its network and router actors, their wiring, and the course's socket.
 troupe_library(troupe_actors INSTALL PRECOMPILE caf
-  SOURCES network.cpp router.cpp replica.cpp forwarding/forwarder.cpp simulator/simulator_socket.cpp
+  SOURCES network.cpp router.cpp replica.cpp simulator/simulator_socket.cpp
   PUBLIC troupe_consensus troupe_state troupe_json troupe_trace)
 
 add_subdirectory(disk)

@@ -1,5 +1,5 @@
 #pragma once
-// The wiring that a replica and a server share. They differ in their network actors and their router.
+// The wiring that a replica, a node and a server share: the raft and log store actors.
 
 #include "actors/disk/storage.hpp"
 #include "actors/interfaces.hpp"
@@ -48,11 +48,11 @@ class actor_group {
  protected:
   /// Spawns the raft and log store actors. The subclass then spawns the others, and calls `start`.
   /// @param raft  `recovered` is loaded from `disk`
-  /// @param node_host  completed for this node; pass it to the other actors
+  /// @param services  completed for this node; pass it to the other actors
   /// @param is_checksum  finds `startup_work::last_checksum`; may be null
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
   actor_group(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup raft, storage& disk,
-              host& node_host, bool (*is_checksum)(const raft::entry&) = nullptr);
+              host& services, bool (*is_checksum)(const raft::entry&) = nullptr);
 
   /// Spawns an actor that exits with this node.
   template <class Actor, class... Args>
@@ -61,6 +61,8 @@ class actor_group {
     actors_[static_cast<std::size_t>(kind)] = untyped(handle);
     return handle;
   }
+  /// Makes the first fatal error stop all four actors, and returns its argument.
+  static host& stop_all_on_fatal(host& services, const std::weak_ptr<consensus_handles>& handles);
   void start();
   const startup_work& startup() const { return startup_; }
 

@@ -1,13 +1,15 @@
 #pragma once
-// The in-process messages of the raft and log store actors, and of the course replica's network and router.
-// interfaces.hpp says who sends each, and what answers it. Wire messages are in protocol/messages.hpp.
+// The messages between the four actors. interfaces.hpp says who sends each, and what answers it. The messages
+// between replicas are in protocol/messages.hpp.
 
+#include "actors/trace/fwd.hpp"
 #include "protocol/client_messages.hpp"
 #include "protocol/histogram.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/raft/step.hpp"
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -64,7 +66,7 @@ struct set_log_clock {
 /// Requests linearizable reads (Raft thesis 6.4).
 struct read_requests {
   std::vector<std::uint64_t> ids;
-  std::vector<raft::forwarded_read> forwarded = {}; ///< only in a server
+  std::vector<raft::forwarded_read> forwarded = {}; ///< of other replicas, which execute them themselves
   bool empty() const { return ids.empty() && forwarded.empty(); }
   TROUPE_FIELDS("read_requests", ids, forwarded);
 };
@@ -166,6 +168,21 @@ struct client_requests {
   TROUPE_FIELDS("client_requests", list);
 };
 
+/// A message that only one kind of `request_policy` understands.
+class policy_message {
+ public:
+  virtual ~policy_message() = default;
+  /// Packs the message for a trace, and returns the function that prints its `type` and `content`.
+  virtual trace::member_printer pack(trace::packer& out) const = 0;
+};
+
+/// Carries a message to the router's policy. A trace shows that message instead.
+struct for_policy {
+  std::shared_ptr<policy_message> message;
+  trace::member_printer pack(trace::packer& out) const { return message->pack(out); }
+  TROUPE_FIELDS("for_policy");
+};
+
 /// Newly committed entries, to be applied in order.
 struct committed {
   std::vector<raft::entry_ptr> entries;
@@ -228,12 +245,34 @@ struct backpressure_released {
   TROUPE_FIELDS("backpressure_released");
 };
 
-// ---- only in a server
+// ---- members and monitoring
 
 /// Asks the leader to move the configuration towards these members, one change at a time.
 struct desired_members {
   std::vector<replica_id> ids; ///< sorted
   TROUPE_FIELDS("desired_members", ids);
+};
+
+/// Asks how far the log has got.
+struct progress_request {
+  TROUPE_FIELDS("progress_request");
+};
+
+struct log_progress {
+  log_index commit;
+  log_index stored;
+  wall_time last_timestamp;
+  duration write_age{0};               ///< of the oldest write that is not durable yet; 0 if there is none
+  std::vector<replica_id> voters = {}; ///< in the latest configuration, which the router may not have yet
+  TROUPE_FIELDS("log_progress", commit, stored, write_age);
+};
+
+/// The answers to `read_requests`, for a receiver that waits for the read index itself.
+struct read_indexes {
+  log_index index; ///< for those that are ready
+  std::vector<raft::read_ready> ready;
+  std::vector<raft::rejected_read> rejected;
+  TROUPE_FIELDS("read_indexes", index, ready, rejected);
 };
 
 /// Asks for the state of the log store.

@@ -5,6 +5,7 @@
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/deadline_timers.hpp"
 #include "actors/runtime/flap_damper.hpp"
+#include "actors/trace/decisions.hpp"
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/durability_gate.hpp"
 
@@ -28,6 +29,7 @@ struct raft_setup {
   /// wait for the router's or the network's mailbox.
   bool router_on_other_thread = false;
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
+  trace::replica_namer name_of = nullptr; ///< for the log; null calls replicas by their ids
 };
 
 /// The part of the core's state that traces record.
@@ -64,9 +66,12 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   void step(raft::input input);
   wall_time log_time(instant at) const;
   void apply_effects(raft::effects& output);
+  std::string describe_cause(const raft::decision* cause);
   void announce_role(const raft::effects& output);
   void batch_proposals(raft::propose& proposal);
   void flush_outcomes();
+  void answer_reads(raft::effects& output);
+  void report_progress();
   void deliver_commits();
   bool has_queued_requests() const;
   void report_leader_contact();
@@ -80,6 +85,8 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   void send_to_peers(std::vector<raft::outgoing> messages);
 
   step_observer after_step_;
+  trace::replica_namer name_of_;
+  std::pair<instant, duration> last_pause_{}; ///< when this actor last ran much too late, and by how much
   raft::core core_;
   raft::durability_gate gate_;
   std::deque<std::pair<std::uint64_t, instant>> pending_writes_; ///< number and time of issue, oldest first

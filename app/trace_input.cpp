@@ -112,8 +112,9 @@ trace::timeline trace_input::read(std::FILE* warnings) const {
   for (const auto& file : chosen)
     if (!file.complete)
       warn(warnings, file.path,
-           file.parse_error.empty() ? "no end record: the process was killed or is still running"
-                                    : file.parse_error);
+           file.parse_error.empty()
+               ? "no end record: the process was killed or is still running, or its tracing has stopped"
+               : file.parse_error);
   if (const auto reason = trace::check_same_run(chosen); !reason.empty())
     throw usage_error(reason);
   return trace::timeline(std::move(chosen));

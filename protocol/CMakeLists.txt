@@ -36,9 +36,10 @@ troupe_library(troupe_protocol INSTALL
   PUBLIC fmt::fmt troupe_boost
   PRIVATE troupe_xxhash)
 
-# What a cluster on a real network needs besides Raft: addresses, founding, and the monitoring of connections.
+# What a cluster on a real network needs besides Raft: addresses, founding, time, and the monitoring of connections.
 troupe_library(troupe_cluster_protocol INSTALL
-  SOURCES cluster/bootstrapper.cpp cluster/connection_monitor.cpp cluster/host_port.cpp cluster/tcp_raft_options.cpp
+  SOURCES cluster/bootstrapper.cpp cluster/cluster_clock.cpp cluster/connection_monitor.cpp cluster/host_port.cpp
+          cluster/tcp_raft_options.cpp
   PUBLIC troupe_protocol)
 
 # Raft's safety properties across nodes, which only simulations check.

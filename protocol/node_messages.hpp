@@ -5,10 +5,12 @@
 #include "protocol/added_field.hpp"
 #include "protocol/client_messages.hpp"
 #include "protocol/cluster/bootstrap_messages.hpp"
+#include "protocol/cluster/clock_messages.hpp"
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 namespace troupe {
 
@@ -18,15 +20,54 @@ inline constexpr std::size_t max_node_payload_bytes = 32 << 20;
 /// The beginning of the reason why a read has failed, if the state machine has thrown. Its message follows.
 inline constexpr std::string_view read_has_thrown = "the read has thrown: ";
 
-// The administrative commands. They are numbered like writes, but the state machine does not see them.
+// ---- administration. Its operations are numbered like writes, but the state machine does not see them.
 
-/// Takes a name, and the last id that the caller knew. The leader appends the ids that it can reach.
-inline constexpr std::string_view remove_member_command = "remove_member";
-/// Each member answers it with a `state_hash`.
-inline constexpr std::string_view compare_states_command = "compare_states";
-/// The reply to one that has succeeded is this and a number: the id of the removed member, or the index of
-/// the comparison. Any other reply says why it was refused.
-inline constexpr std::string_view admin_success = "ok ";
+/// Removes the member of this name.
+struct remove_member {
+  std::string name;
+  replica_id last_id = {}; ///< the highest that the caller's node knew, so that no successor is removed
+  /// The members that the leader can reach. It fills them in, so that all members decide alike.
+  std::vector<replica_id> reachable = {};
+  bool operator==(const remove_member&) const = default;
+  TROUPE_CODED_FIELDS("remove_member", 1, name, last_id, reachable);
+};
+
+/// Makes each member send a `state_hash`.
+struct compare_states {
+  bool operator==(const compare_states&) const = default;
+  TROUPE_CODED_FIELDS("compare_states", 2);
+};
+
+using admin_operation = std::variant<remove_member, compare_states>;
+
+/// The member has left the table. It votes until the configuration has followed.
+struct member_removed {
+  replica_id id;
+  TROUPE_CODED_FIELDS("member_removed", 1, id);
+};
+
+/// The members hash their states at this index.
+struct comparison_begun {
+  log_index index;
+  TROUPE_CODED_FIELDS("comparison_begun", 2, index);
+};
+
+/// The operation was committed, but has no effect.
+struct admin_rejected {
+  std::string reason;
+  TROUPE_CODED_FIELDS("admin_rejected", 3, reason);
+};
+
+using admin_result = std::variant<admin_rejected, member_removed, comparison_begun>;
+
+/// The reply to a `node_request` that has an operation.
+struct admin_reply {
+  request_id id;
+  admin_result result;
+  TROUPE_CODED_FIELDS("admin_reply", 12, id, result);
+};
+
+// ---- requests and sessions
 
 /// Identifies one start of a node. It is random, and 0 means none.
 using session_id = strong_uint<struct session_tag>;
@@ -34,20 +75,22 @@ using session_id = strong_uint<struct session_tag>;
 /// The place of a write in its session.
 struct write_sequence {
   session_id session;
-  std::uint64_t number = 0;   ///< consecutive, from 1
-  std::uint64_t answered = 0; ///< the node has the replies up to this number, so the replicas can free them
-  encoding::added<1, bool> is_admin = {}; ///< no command of the application can set it
+  std::uint64_t number = 0;       ///< consecutive, from 1
+  std::uint64_t acknowledged = 0; ///< the node has the replies up to this number, so they can be freed
   bool operator==(const write_sequence&) const = default;
-  TROUPE_FIELDS("write_sequence", session, number, answered, is_admin);
+  TROUPE_FIELDS("write_sequence", session, number, acknowledged);
 };
 
-/// A read or a write. In its id, the client is the node that has submitted it.
+/// A write or an administrative operation. In its id, the client is the node that has submitted it.
 struct node_request {
   request_id id;
-  troupe::command command;
-  std::optional<write_sequence> sequence = std::nullopt; ///< set for a write
-  bool is_admin() const { return sequence && sequence->is_admin.value; }
-  TROUPE_CODED_FIELDS("node_request", 4, id, command, sequence);
+  troupe::command command;                               ///< empty for an operation
+  std::optional<write_sequence> sequence = std::nullopt; ///< absent only in a course replica's log
+  encoding::added<1, std::optional<admin_operation>> admin = {};
+
+  /// Whether it has either a command, or an operation and a sequence.
+  bool is_valid() const { return admin.value ? sequence && command.empty() : !command.empty(); }
+  TROUPE_CODED_FIELDS("node_request", 4, id, command, sequence, admin);
 };
 
 /// Replaces a node's session, unless that is another one than `replaces`. So a delayed request of an earlier
@@ -77,7 +120,7 @@ struct session_closed {
   TROUPE_CODED_FIELDS("session_closed", 8, id);
 };
 
-/// The hash of the sender's state machine, where its log has this `compare_states_command`.
+/// The hash of the sender's state machine, where its log has this `compare_states`.
 struct state_hash {
   request_id comparison;
   std::uint64_t value = 0;
@@ -87,7 +130,7 @@ struct state_hash {
 /// From the leader: the receiver no longer has entries that it had acknowledged.
 struct entries_lost {
   log_index acknowledged;
-  TROUPE_CODED_FIELDS("entries_lost", 10, acknowledged);
+  TROUPE_CODED_FIELDS("entries_lost", 13, acknowledged);
 };
 
 /// The entry that makes an empty directory a member, in place of any member of its name. It has no effect
@@ -101,7 +144,61 @@ struct admit_member {
   TROUPE_FIELDS("admit_member", name, address, directory, last_id, replaces);
 };
 
-using node_message = std::variant<client_ok, node_request, client_redirect, client_fail, open_session,
-                                  current_session, write_skipped, session_closed, state_hash, entries_lost>;
+/// The sender may have lost responses that it had for the receiver. It will answer later writes.
+struct responses_lost {
+  session_id session;
+  std::uint64_t last_number = 0; ///< the highest of the writes that had arrived from that session
+  TROUPE_CODED_FIELDS("responses_lost", 14, session, last_number);
+};
+
+// ---- reads and health
+
+/// Asks the leader for a read index (Raft thesis 6.4), for all reads that the sender has got so far.
+struct read_index_request {
+  session_id session;
+  std::uint64_t number = 0; ///< unique within the session
+  term_number term;         ///< see `raft::forwarded_read`
+  TROUPE_CODED_FIELDS("read_index_request", 15, session, number, term);
+};
+
+struct read_index_response {
+  session_id session;
+  std::uint64_t number = 0;
+  std::optional<log_index> index; ///< absent if the sender does not lead, or is busy
+  TROUPE_CODED_FIELDS("read_index_response", 16, session, number, index);
+};
+
+/// What each member tells all others, several times a second.
+struct member_report {
+  log_index applied;
+  log_index stored;
+  bool is_fit = false; ///< to become the leader
+  TROUPE_CODED_FIELDS("member_report", 17, applied, stored, is_fit);
+};
+
+// ---- leadership transfers
+
+/// Asks the leader to hand over. Only the leader of this term does, so a delayed request has no effect.
+struct transfer_request {
+  std::uint64_t number = 0; ///< unique within the sender's session
+  std::string to;           ///< a member's name; empty for any fit one
+  term_number term;
+  TROUPE_CODED_FIELDS("transfer_request", 18, number, to, term);
+};
+
+/// The leader does not hand over. Otherwise there is no response, and the sender sees the next leader.
+struct transfer_declined {
+  std::uint64_t number = 0;
+  term_number term = {};
+  std::string reason = {};   ///< empty if the named member is the leader itself
+  bool is_permanent = false; ///< asking again soon would not help
+  TROUPE_CODED_FIELDS("transfer_declined", 19, number, term, reason, is_permanent);
+};
+
+using node_message =
+    std::variant<client_ok, node_request, client_redirect, client_fail, open_session, current_session,
+                 write_skipped, session_closed, state_hash, entries_lost, admin_reply, responses_lost,
+                 read_index_request, read_index_response, member_report, cluster::clock_request,
+                 cluster::clock_response, transfer_request, transfer_declined>;
 
 } // namespace troupe

@@ -20,14 +20,6 @@ class peer_link {
   virtual bool is_course_protocol() const { return false; }
 };
 
-/// Carries replies to clients.
-class client_port {
- public:
-  virtual ~client_port() = default;
-  /// Sends a reply to the client in its request id. Never blocks.
-  virtual void send_reply(client_reply reply) = 0;
-};
-
 /// A peer message and its sender.
 struct peer_envelope {
   replica_id from;
@@ -36,10 +28,13 @@ struct peer_envelope {
 /// A decoded datagram. `client_fail` is the reply to an invalid request; `monostate` means "ignore".
 using inbound_message = std::variant<std::monostate, peer_envelope, client_request, client_fail>;
 
-/// A transport that carries both peer and client messages as datagrams.
-class datagram_transport : public peer_link, public client_port {
+/// Connects a replica to its peers and its clients.
+class replica_transport : public peer_link {
  public:
-  virtual inbound_message decode(std::string_view bytes) = 0;
+  /// Sends a reply to the client in its request id. Never blocks.
+  virtual void send_reply(client_reply reply) = 0;
+  /// Parses and validates a datagram. A transport within one process has none, and need not override this.
+  virtual inbound_message decode(std::string_view /*bytes*/) { return {}; }
   /// Announces this replica at startup, if the protocol requires it.
   virtual void send_hello() {}
   /// Sets the leader id that the course protocol includes in every message.

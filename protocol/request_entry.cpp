@@ -1,6 +1,7 @@
 #include "protocol/request_entry.hpp"
 
 #include "protocol/encoding.hpp"
+#include "protocol/node_entries.hpp"
 
 namespace troupe {
 
@@ -41,16 +42,18 @@ std::optional<node_request> decode_node_request(const raft::entry_data& data) {
   encoding::serializer<request_id>::read(in, request->id);
   encoding::serializer<command>::read(in, request->command);
   const bool must_have_sequence = !in.is_at_end();
-  if (must_have_sequence)
-    encoding::serializer<std::optional<write_sequence>>::read(in, request->sequence);
-  if (!in.is_at_end() || request->command.empty() || request->sequence.has_value() != must_have_sequence)
+  if (must_have_sequence) {
+    encoding::serializer<decltype(request->sequence)>::read(in, request->sequence);
+    encoding::serializer<decltype(request->admin)>::read(in, request->admin);
+  }
+  if (!in.is_at_end() || !request->is_valid() || request->sequence.has_value() != must_have_sequence)
     request.reset();
   return request;
 }
 
 std::optional<client_request> decode_request(const raft::entry_data& data) {
   auto request = decode_node_request(data);
-  if (!request || request->is_admin())
+  if (!request || request->admin.value)
     return std::nullopt;
   return client_request{std::move(request->id), std::move(request->command)};
 }

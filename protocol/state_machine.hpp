@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace troupe {
@@ -71,6 +72,11 @@ class state_machine : public snapshottable {
   /// @param now  current log time, used for TTLs; 0: the time of the last entry
   virtual std::string read(const command& cmd, wall_time now) = 0;
 
+  /// Tells a state machine that a snapshot has replaced its state, at a start or because its replica had
+  /// fallen behind. `apply` is not called for the entries up to `index`, so whoever follows the changes must
+  /// begin again. It must neither change the replicated state nor throw.
+  virtual void on_snapshot_loaded(log_index /*index*/) {}
+
   /// Like `make_snapshot_reader`, for a parser that needs a new state machine to load into. Replicas call
   /// this one, with the factory that has created this object.
   virtual std::unique_ptr<raft::snapshot_reader>
@@ -81,6 +87,8 @@ class state_machine : public snapshottable {
 
 /// Hashes a snapshot. Equal for equal states, on every platform. Linear in the size of the state.
 std::uint64_t checksum(snapshot_writer& snapshot);
+/// The same, but returns nullopt as soon as `may_continue` returns false between two chunks.
+std::optional<std::uint64_t> checksum(snapshot_writer& snapshot, const std::function<bool()>& may_continue);
 inline std::uint64_t checksum(snapshottable& state) { return checksum(*state.take_snapshot()); }
 
 /// Serializes the whole state in one step.

@@ -63,7 +63,7 @@ struct instant {
 inline constexpr instant never{duration::max()};
 
 /// A timestamp in milliseconds: Unix time, or log time, the monotonic clock that stamps log entries. They
-/// differ by a replicated offset; see server/replication/cluster_clock.hpp.
+/// differ by a replicated offset; see protocol/cluster/cluster_clock.hpp.
 struct wall_time {
   std::int64_t ms = 0;
   constexpr auto operator<=>(const wall_time&) const = default;

@@ -3,10 +3,12 @@
 #   ensure_packages [PACKAGE...]   installs missing Debian packages
 #   build PRESET [TARGET...]       configures if necessary, then builds
 #   build_programs PARTS TARGET... does both for the release, unless TROUPE_BIN names a directory with the programs
+#   include_server                 adds the server to `parts`, unless the folder server/ is missing
+#   run_tests ARGUMENT...          builds and runs the server's tests if `parts` has it, and otherwise all others
 #   handle_help "$@"               on --help, prints the script's header comment and exits
 #
 # `parts` selects what the first two include besides the replica and the simulator: `server`, `tests`, or both.
-# The default is both, unless the folder server/ is missing.
+# The default is `tests`, and both for the scripts in server/.
 # `jobs` is the number of parallel jobs: TROUPE_JOBS, or else one per core, as far as the memory allows.
 # If CI is set, warnings are errors.
 # shellcheck shell=sh disable=SC1091,SC2034,SC2120  # without server/, its file and its callers are missing
@@ -18,11 +20,13 @@ node_packages="libssl-dev openssl"
 test_packages="doctest-dev librapidcheck-dev python3 $node_packages"
 root=$(cd "$(dirname "$0")/.." && { [ -f third_party.cmake ] || cd ..; } && pwd) # also from server/scripts
 parts=tests server_libraries='' server_packages='' server_test_packages=''
-if [ -d "$root/server" ]; then
-  # shellcheck source=server/scripts/packages.sh
-  . "$root/server/scripts/packages.sh"
-  parts="server tests"
-fi
+# shellcheck source=server/scripts/packages.sh
+[ ! -d "$root/server" ] || . "$root/server/scripts/packages.sh"
+
+include_server() {
+  [ ! -d "$root/server" ] || parts="server tests"
+}
+[ "$(cd "$(dirname "$0")/.." && pwd)" != "$root/server" ] || include_server
 
 # Prints the least of the arguments that are positive numbers, or 1 if there is none.
 least_of() {
@@ -156,4 +160,37 @@ build_programs() {
   shift
   ensure_packages
   build release "$@"
+}
+
+run_tests() {
+  units=''
+  [ "${1:-}" != units ] || { units=units && shift; }
+  preset=${1:-release}
+  [ $# -eq 0 ] || shift
+  case $preset in
+    release | dev | asan | tsan) ;;
+    *)
+      echo "$0: unknown preset \"$preset\"; expected release, dev, asan or tsan" >&2
+      exit 2
+      ;;
+  esac
+  if has_part server; then
+    selection="-L server" target=${units:+server_units}
+  else
+    selection="-LE server" target=${units:-app/all test/all} # the build may have the server from an earlier call
+  fi
+  if [ "$preset" = dev ]; then ensure_packages ccache mold; else ensure_packages; fi
+  # shellcheck disable=SC2086  # word splitting is intended
+  build "$preset" $target
+  cd "$root" || exit
+  use_system_python
+  # Two CTest slots per core: see scripts/cmake/testing.cmake.
+  # shellcheck disable=SC2086
+  ctest --preset "$preset" -j $((2 * jobs)) ${units:+-L unit} $selection "$@" || {
+    status=$?
+    # Repeat the output of the failed tests, because a CI service may keep only the end of its log.
+    sed -n '/^[0-9/]* Testing: /h; /^Output:$/,/^<end of output>$/H; /^Test Failed\.$/{g;p;}' \
+      "build/$preset/Testing/Temporary/LastTest.log" | cut -c 1-300 | tail -n 80
+    exit $status
+  }
 }

@@ -30,7 +30,7 @@ troupe_test(test_units UNIT
 troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp)
 troupe_test_sources(test_units protocol
   protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp testkit/diagnosis/*.cpp)
-troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/forwarding/*.cpp
+troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/node/*.cpp
   actors/raft_helpers/*.cpp actors/runtime/*.cpp actors/*.cpp
   testkit/cluster/misuse_test.cpp testkit/cluster/replica_test.cpp)
 
@@ -45,6 +45,7 @@ troupe_test_sources(test_testkit cluster PRECOMPILE caf
 # In one unit, the specializations must precede the checks of all files.
 set_target_properties(test_testkit_cluster PROPERTIES
   UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/doctest_printing.hpp\"")
+target_include_directories(test_testkit_cluster PRIVATE ../docs/examples)
 target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 
 # End-to-end tests of the programs.
@@ -93,14 +94,17 @@ add_test(NAME ${caf_applications} COMMAND own_actor_system)
 
 # Real nodes, on loopback. scripts/node-faults and scripts/bench run tally_node.
 if(TARGET troupe_node)
-  troupe_test(test_node IO_BOUND LIBRARIES troupe_node)
+  troupe_test(test_node IO_BOUND LIBRARIES troupe_node RUNS untidy_node)
   troupe_test_sources(test_node all node/*_test.cpp)
   add_executable(tally_node node/tally_node.cpp)
   target_link_libraries(tally_node PRIVATE troupe_node troupe_options)
   target_compile_options(tally_node PRIVATE $<$<CONFIG:Release>:-O1>)
   troupe_precompile(tally_node)
+  troupe_test_helper(untidy_node node/untidy_node.cpp troupe_node)
   troupe_test_helper(example_bank_node ../docs/examples/bank_node.cpp troupe_node)
   troupe_test_helper(example_caf_client ../docs/examples/caf_client.cpp troupe_node)
+  troupe_test_helper(example_journal ../docs/examples/journal.cpp troupe_node)
+  add_test(NAME "example journal" COMMAND example_journal)
   add_test(NAME "example caf_client" COMMAND example_caf_client)
   list(APPEND caf_applications "example caf_client")
 endif()
@@ -150,8 +154,12 @@ function(troupe_test_cmake name script)
             -DCOMPILER=${CMAKE_CXX_COMPILER} -P ${CMAKE_CURRENT_SOURCE_DIR}/package/${script}.cmake)
   set_property(TEST ${name} PROPERTY ENVIRONMENT CMAKE_PREFIX_PATH=${prefixes} CMAKE_GENERATOR=${CMAKE_GENERATOR})
 endfunction()
-troupe_test_cmake("another project can link the installed library" check
+set(installed "another project can link the installed library")
+troupe_test_cmake(${installed} check
   -DBUILD=${PROJECT_BINARY_DIR} "-DFLAGS=${package_flags}" -DHAS_NODE=$<TARGET_EXISTS:troupe_node> -DHAS_SERVER=${TROUPE_BUILD_SERVER})
+if(TROUPE_BUILD_SERVER) # it installs the server too
+  set_property(TEST ${installed} APPEND PROPERTY LABELS server)
+endif()
 troupe_test_cmake("an unsupported CAF version is rejected when configuring" unsupported_caf)
 troupe_test_cmake("the libraries that an including project builds are used" parent_targets)
 troupe_test_cmake("one error lists all that a build lacks" requirements)

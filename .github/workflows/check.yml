@@ -15,4 +15,4 @@ jobs:
       matrix:
         compiler: [g++, clang++]
     uses: ./.github/workflows/run.yml
-    with: {command: scripts/run && scripts/test, debian: "13", compiler: "${{ matrix.compiler }}"}
+    with: {command: scripts/run && scripts/test && server/scripts/test, debian: "13", compiler: "${{ matrix.compiler }}"}

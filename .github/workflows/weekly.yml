@@ -13,7 +13,9 @@ jobs:
           - .ci/without-server
           - .ci/other-toolchain
           - scripts/test asan
+          - server/scripts/test asan
           - scripts/test tsan
+          - server/scripts/test tsan
           - scripts/stress
           - scripts/fuzz 600
           - scripts/lint
@@ -51,7 +53,7 @@ jobs:
       - run: .ci/container docker
   oldest-clang: # it rejects some C++20 that GCC and the lint's Clang accept
     uses: ./.github/workflows/run.yml
-    with: {command: scripts/test, compiler: clang++}
+    with: {command: scripts/test && server/scripts/test, compiler: clang++}
   languages: # Debian 12's Go is too old
     uses: ./.github/workflows/run.yml
     with: {command: scripts/replay-languages, debian: "13"}

@@ -2,6 +2,7 @@
 troupe_library(troupe_disk INSTALL
   SOURCES
     background_storage.cpp
+    directory_check.cpp
     disk_log.cpp
     durable_paths.cpp
     memory_storage.cpp

@@ -26,7 +26,12 @@ bool is_fatal(const actors::sync_result& result) { return !result.error.empty() 
 background_storage::background_storage(disk_log& log, std::function<void()> wake, sync_mode mode)
     : log_(log), wake_(std::move(wake)), mode_(mode) {
   worker_ = std::thread([this] { run_worker(); });
-  stager_ = std::thread([this] { run_stager(); });
+  try {
+    stager_ = std::thread([this] { run_stager(); });
+  } catch (...) { // the destructor of a running thread would end the process
+    stop();
+    throw;
+  }
 }
 
 std::string background_storage::stop() {
@@ -41,7 +46,8 @@ std::string background_storage::stop() {
   work_available_.notify_one();
   part_available_.notify_one();
   worker_.join();
-  stager_.join();
+  if (stager_.joinable())
+    stager_.join();
   pending_parts_.clear();
   on_done_ = nullptr;
   return result_ && is_fatal(*result_) ? result_->error : std::string();

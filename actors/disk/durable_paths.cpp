@@ -2,6 +2,7 @@
 
 #include "actors/disk/recover.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,6 +21,14 @@ namespace {
 
 bool is_absent(const std::filesystem::path& path) {
   return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT;
+}
+
+std::string parent_of(const std::filesystem::path& path) {
+  return path.has_parent_path() ? path.parent_path() : ".";
+}
+
+[[noreturn]] void throw_exists(const std::filesystem::path& path) {
+  throw disk_error(path.string() + ": exists already, and is not replaced");
 }
 
 void sync_parent_of(const std::string& directory) {
@@ -56,6 +65,50 @@ void output_directory::sync_directory() {
   }
 }
 
+new_file::new_file(const std::filesystem::path& path)
+    : path_(path), directory_(parent_of(path), posix_file_system::access::unlocked),
+      temporary_name_(
+          fmt::format("{:.200}.unfinished-{:016x}", path.filename().string(), directory_.random_key())) {
+  if (struct stat ignored{}; ::lstat(path.c_str(), &ignored) == 0)
+    throw_exists(path);
+  file_ = directory_.open_new(temporary_name_);
+}
+
+new_file::~new_file() { ::unlink(directory_.path_of(temporary_name_).c_str()); }
+
+void new_file::append(std::string_view bytes) {
+  constexpr std::uint64_t sync_bytes = 2 << 20;
+  file_->write(size_, bytes);
+  size_ += bytes.size();
+  if (size_ - synced_size_ < sync_bytes)
+    return;
+  file_->sync();
+  synced_size_ = size_;
+}
+
+/// NFS cannot rename without replacing, and FAT has no links.
+void new_file::publish() {
+  file_->sync();
+  const auto temporary = directory_.path_of(temporary_name_);
+  if (::renameat2(AT_FDCWD, temporary.c_str(), AT_FDCWD, path_.c_str(), RENAME_NOREPLACE) != 0 &&
+      ((errno != EINVAL && errno != ENOSYS) || ::link(temporary.c_str(), path_.c_str()) != 0))
+    errno == EEXIST ? throw_exists(path_) : throw_errno(path_);
+  ::unlink(temporary.c_str());
+  try {
+    directory_.sync_directory();
+  } catch (const disk_error&) {
+    ::unlink(path_.c_str());
+    throw;
+  }
+}
+
+std::unique_ptr<file> open_existing_file(const std::filesystem::path& path) {
+  if (::access(path.c_str(), R_OK) != 0)
+    throw_errno(path);
+  const auto target = std::filesystem::is_symlink(path) ? std::filesystem::canonical(path) : path;
+  return posix_file_system(parent_of(target), posix_file_system::access::unlocked).open(target.filename());
+}
+
 bool is_absent_or_empty(const std::string& directory) {
   return is_absent(directory) ||
          posix_file_system(directory, posix_file_system::access::unlocked).list().empty();
@@ -71,8 +124,7 @@ void create_private_directories(const std::filesystem::path& directory) {
 }
 
 void write_private_file(const std::filesystem::path& path, std::string_view bytes) {
-  output_directory files(path.has_parent_path() ? path.parent_path() : ".",
-                         posix_file_system::access::unlocked);
+  output_directory files(parent_of(path), posix_file_system::access::unlocked);
   const auto name = path.filename().string();
   const auto temporary = name + std::string(temporary_suffix);
   // A leftover would keep its permissions.

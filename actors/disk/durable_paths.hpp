@@ -18,6 +18,33 @@ class output_directory final : public posix_file_system {
   void sync_directory() override;
 };
 
+/// A file that appears whole or not at all, and never replaces another. Until then, its name ends with
+/// `.unfinished-` and a number. It has mode 0600.
+class new_file {
+ public:
+  /// Also throws if the path exists.
+  explicit new_file(const std::filesystem::path& path);
+  /// Deletes the file, unless it has been published.
+  ~new_file();
+  new_file(const new_file&) = delete;
+  new_file& operator=(const new_file&) = delete;
+
+  /// Syncs now and then, so that no backlog of dirty pages delays the syncs of a log.
+  void append(std::string_view bytes);
+  /// Syncs the file, and gives it its name.
+  void publish();
+
+ private:
+  std::filesystem::path path_;
+  output_directory directory_;
+  std::string temporary_name_;
+  std::unique_ptr<file> file_;
+  std::uint64_t size_ = 0, synced_size_ = 0;
+};
+
+/// Opens a regular file for reading.
+std::unique_ptr<file> open_existing_file(const std::filesystem::path& path);
+
 /// Whether `directory` is absent, or contains only entries that posix_file_system::list() skips.
 bool is_absent_or_empty(const std::string& directory);
 

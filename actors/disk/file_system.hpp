@@ -23,6 +23,12 @@ struct disk_full : disk_error {
   using disk_error::disk_error;
 };
 
+/// A file cannot be opened now, because the process or the system has no descriptor or no memory for it.
+/// Nothing is lost, and freeing disk space would not help.
+struct resource_shortage : disk_error {
+  using disk_error::disk_error;
+};
+
 /// The free space of a storage that has no limit.
 inline constexpr std::uint64_t unlimited_bytes = UINT64_MAX;
 
@@ -49,6 +55,8 @@ class file_system {
 
   /// Opens an existing file. `open`, `open_new` and `discard` may be called on any thread.
   virtual std::unique_ptr<file> open(const std::string& name) = 0;
+  /// Like `open`, for a thread that must not block. Returns null where `open` would wait.
+  virtual std::unique_ptr<file> try_open(const std::string& name) { return open(name); }
   /// Creates or replaces an empty file.
   virtual std::unique_ptr<file> open_new(const std::string& name) = 0;
   /// Deletes a file from `open_new`. Does nothing if it does not exist, or if deleting it needs space.

@@ -1,5 +1,8 @@
 #include "actors/disk/posix_file_system.hpp"
 
+#include "actors/trace/standard_streams.hpp"
+
+#include <dirent.h>
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/file.h>
@@ -40,6 +43,8 @@ auto retry_on_eintr(Call call) {
 
 bool is_out_of_space(int error) { return error == ENOSPC || error == EDQUOT; }
 
+bool is_shortage(int error) { return error == EMFILE || error == ENFILE || error == ENOMEM; }
+
 bool is_unsupported(int error) { return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS; }
 
 [[noreturn]] void throw_errno(const std::string& path) {
@@ -48,6 +53,12 @@ bool is_unsupported(int error) { return error == EINVAL || error == EOPNOTSUPP |
   if (is_out_of_space(error))
     throw disk_full(message);
   throw disk_error(message);
+}
+
+[[noreturn]] void throw_open_error(const std::string& path) {
+  if (is_shortage(errno))
+    throw resource_shortage(fmt::format("{}: {}", path, std::strerror(errno)));
+  throw_errno(path);
 }
 
 /// A failed sync is never a disk_full, and so is never retried: the kernel may have dropped the dirty pages
@@ -133,17 +144,24 @@ posix_file_system::posix_file_system(std::string directory, access mode) : direc
     make_directory();
   directory_descriptor_ = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (directory_descriptor_ < 0)
-    throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
-  if (mode == access::exclusive && posix_file_system::list().empty())
-    sync_parent();
-  mode == access::exclusive ? lock() : probe_lock();
+    throw_open_error(directory_);
+  try {
+    if (mode == access::exclusive && posix_file_system::list().empty())
+      sync_parent();
+    mode == access::exclusive ? lock() : probe_lock();
+  } catch (...) {
+    ::close(directory_descriptor_);
+    throw;
+  }
 }
 
 posix_file_system::~posix_file_system() {
   for (const auto& [name, opened] : open_files_)
     ::close(opened.descriptor);
-  if (lock_ >= 0)
+  if (lock_ >= 0) {
+    ::flock(lock_, LOCK_UN); // a child process that has not called `exec` yet would keep the lock
     ::close(lock_);
+  }
   if (directory_descriptor_ >= 0)
     ::close(directory_descriptor_);
 }
@@ -170,9 +188,7 @@ void posix_file_system::sync_parent() {
 }
 
 void posix_file_system::lock() {
-  lock_ = ::openat(directory_descriptor_, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK, owner_only);
-  if (lock_ < 0)
-    throw_io_error(lock_name);
+  lock_ = open_entry(lock_name, O_RDWR | O_CREAT);
   // Retry, because probe_lock() in another process holds the lock briefly.
   for (int tries = 0; tries < 20; ++tries) {
     if (::flock(lock_, LOCK_EX | LOCK_NB) == 0)
@@ -185,24 +201,45 @@ void posix_file_system::lock() {
                          ? "another process uses this directory; each replica needs a directory of its own"
                          : std::strerror(errno);
   ::close(lock_);
-  ::close(directory_descriptor_);
   throw disk_error(fmt::format("{}: {}", directory_, error));
 }
 
 void posix_file_system::probe_lock() {
   const int descriptor = ::openat(directory_descriptor_, lock_name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  if (descriptor < 0 && is_shortage(errno))
+    throw_open_error(posix_file_system::path_of(lock_name));
   if (descriptor < 0)
     return;
   locked_by_other_process_ = ::flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
   ::close(descriptor);
 }
 
-int posix_file_system::open_file_descriptor(const std::string& name, int flags) {
-  const int descriptor =
-      ::openat(directory_descriptor_, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK, owner_only);
+int posix_file_system::open_entry(const std::string& name, int flags, bool may_wait) {
+  for (;;) {
+    const int descriptor = above_standard_streams(
+        ::openat(directory_descriptor_, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK, owner_only));
+    if (descriptor >= 0)
+      return descriptor;
+    try {
+      throw_open_error(name == "." ? directory_ : posix_file_system::path_of(name));
+    } catch (const resource_shortage& shortage) {
+      if (!shortage_policy_)
+        throw;
+      shortage_policy_->report(shortage.what());
+      if (!may_wait)
+        return -1;
+      if (!shortage_policy_->wait())
+        throw;
+    }
+  }
+}
+
+int posix_file_system::open_file_descriptor(const std::string& name, int flags, bool may_wait) {
+  const int descriptor = open_entry(name, flags, may_wait); // a FIFO without a reader fails with ENXIO
+  if (descriptor < 0)
+    return descriptor;
   struct stat info {};
-  // Opening a FIFO that has no reader fails with ENXIO.
-  if (descriptor < 0 || ::fstat(descriptor, &info) != 0)
+  if (::fstat(descriptor, &info) != 0)
     throw_io_error(name);
   if (S_ISREG(info.st_mode))
     return descriptor;
@@ -214,13 +251,19 @@ void posix_file_system::throw_io_error(const std::string& name) const {
   throw_errno(posix_file_system::path_of(name));
 }
 
+/// It does not use the directory's path, which a `chdir` can have made invalid.
 std::vector<std::string> posix_file_system::list() {
+  const int descriptor = open_entry(".", O_RDONLY | O_DIRECTORY);
+  const std::unique_ptr<DIR, int (*)(DIR*)> entries(::fdopendir(descriptor), ::closedir);
+  if (!entries) {
+    ::close(descriptor);
+    throw_errno(directory_);
+  }
   std::vector<std::string> names;
-  std::error_code error;
-  for (std::filesystem::directory_iterator i(directory_, error), end; !error && i != end; i.increment(error))
-    names.push_back(i->path().filename().string());
-  if (error)
-    throw disk_error(fmt::format("{}: {}", directory_, error.message()));
+  for (errno = 0; const auto* const entry = ::readdir(entries.get()); errno = 0)
+    names.emplace_back(entry->d_name);
+  if (errno != 0)
+    throw_errno(directory_);
   std::sort(names.begin(), names.end());
   std::erase(names, lock_name);
   std::erase_if(names, is_platform_entry);
@@ -234,6 +277,11 @@ std::string posix_file_system::read(const std::string& name) {
 
 std::unique_ptr<file> posix_file_system::open(const std::string& name) {
   return std::make_unique<posix_file>(path_of(name), open_file_descriptor(name, O_RDONLY));
+}
+
+std::unique_ptr<file> posix_file_system::try_open(const std::string& name) {
+  const int descriptor = open_file_descriptor(name, O_RDONLY, false);
+  return descriptor < 0 ? nullptr : std::make_unique<posix_file>(path_of(name), descriptor);
 }
 
 std::unique_ptr<file> posix_file_system::open_new(const std::string& name) {
@@ -288,7 +336,8 @@ void posix_file_system::write(const std::string& name, std::size_t offset, std::
   constexpr std::size_t page_bytes = 4 << 10;
   constexpr std::size_t fill_bytes = 1 << 20;
   // Linux caches a large write in large folios, and each later write would then dirty a whole one.
-  static const std::string zeros(16 << 10, '\0');
+  static constexpr std::array<char, 16 << 10> zero_bytes{};
+  constexpr std::string_view zeros(zero_bytes.data(), zero_bytes.size());
   auto& target = open_to_write(name);
   if (!write_all(target.descriptor, offset, bytes))
     throw_io_error(name);
@@ -299,7 +348,7 @@ void posix_file_system::write(const std::string& name, std::size_t offset, std::
     return;
   target.filled_bytes = std::min(end + fill_bytes, target.reserved_bytes);
   for (auto next = end; next < target.filled_bytes; next += zeros.size())
-    if (!write_all(target.descriptor, next, std::string_view(zeros).substr(0, target.filled_bytes - next))) {
+    if (!write_all(target.descriptor, next, zeros.substr(0, target.filled_bytes - next))) {
       if (is_out_of_space(errno)) // the zeros are only an optimization
         return;
       throw_io_error(name);

@@ -2,7 +2,9 @@
 
 #include "actors/disk/file_system.hpp"
 
+#include <functional>
 #include <map>
+#include <optional>
 
 namespace troupe::disk {
 
@@ -29,10 +31,22 @@ class posix_file_system : public file_system {
   /// Makes this directory's own name durable.
   void sync_parent();
 
+  /// What to do in a `resource_shortage`. The functions are called on the thread that opens the file.
+  struct shortage_policy {
+    /// Receives the error of each attempt.
+    std::function<void(const std::string&)> report;
+    /// Blocks until the next attempt. Returns false to throw the error instead.
+    std::function<bool()> wait;
+  };
+  /// Makes all operations wait out a shortage, which then looks like a slow disk. No caller needs to be able
+  /// to repeat its work. Call it before another thread uses this object.
+  void wait_in_shortages(shortage_policy policy) { shortage_policy_ = std::move(policy); }
+
   /// Skips the lock file, hidden entries, and those that platforms put on a volume, such as `lost+found`.
   std::vector<std::string> list() override;
   std::string read(const std::string& name) override;
   std::unique_ptr<file> open(const std::string& name) override;
+  std::unique_ptr<file> try_open(const std::string& name) override;
   std::unique_ptr<file> open_new(const std::string& name) override;
   void discard(const std::string& name) override;
   void create(const std::string& name, std::size_t reserved_bytes) override;
@@ -60,8 +74,10 @@ class posix_file_system : public file_system {
   void make_directory();
   void lock();
   void probe_lock();
-  /// Opens a regular file. Rejects other file types, without blocking on a FIFO.
-  int open_file_descriptor(const std::string& name, int flags);
+  /// Opens an entry of the directory. Returns -1 in a shortage that it may not wait out.
+  int open_entry(const std::string& name, int flags, bool may_wait = true);
+  /// The same, but rejects anything but a regular file, without blocking on a FIFO.
+  int open_file_descriptor(const std::string& name, int flags, bool may_wait = true);
   /// Returns the cached descriptor, or opens and caches one.
   open_file& open_to_write(const std::string& name);
   open_file& cache_descriptor(const std::string& name, open_file opened);
@@ -74,6 +90,7 @@ class posix_file_system : public file_system {
   int lock_ = -1;
   bool locked_by_other_process_ = false;
   std::map<std::string, open_file> open_files_;
+  std::optional<shortage_policy> shortage_policy_;
 };
 
 } // namespace troupe::disk

@@ -47,7 +47,10 @@ segment_index::extent segment_index::find(log_index index) const {
 std::vector<raft::entry_ptr> segment_index::read_entries(log_index first) const {
   const auto range = find(first);
   const auto name = segment_name(range.segment);
-  const auto bytes = files_.open(name)->read(range.begin, range.end - range.begin);
+  const auto source = files_.try_open(name);
+  if (!source)
+    return {};
+  const auto bytes = source->read(range.begin, range.end - range.begin);
   std::vector<raft::entry_ptr> entries;
   std::size_t offset = 0;
   for (auto next = range.first; next <= range.last;) {

@@ -28,6 +28,10 @@ struct storage_space {
   log_index snapshot = {};
 };
 
+/// A replica keeps no room for catching up once it has found no leader this often, in checks of a second. The
+/// others may need it after all.
+inline constexpr int max_checks_without_leader = 5;
+
 /// The log store's backend, on disk or in memory.
 class storage {
  public:

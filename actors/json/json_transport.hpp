@@ -20,7 +20,7 @@ struct transport_counters {
   std::uint64_t unroutable = 0; ///< not sent, because the recipient is not in the directory
 };
 
-class json_transport : public datagram_transport {
+class json_transport : public replica_transport {
  public:
   /// @param out   must outlive this object
   /// @param warn  called once per kind of error, so that bad input cannot flood the log

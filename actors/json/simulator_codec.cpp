@@ -119,8 +119,7 @@ std::optional<envelope> parse_envelope(std::string_view datagram, std::string& e
     return std::nullopt;
   }
   // Parsing one copy in situ is cheaper than copying each string.
-  static thread_local std::string copy;
-  copy.assign(datagram);
+  std::string copy(datagram);
   rapidjson::InsituStringStream stream(copy.data());
   rapidjson::Reader reader;
   envelope_handler handler;

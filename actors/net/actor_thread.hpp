@@ -13,13 +13,17 @@ namespace troupe::net {
 /// calling thread before `start`, and torn down there after `stop`.
 class actor_thread {
  public:
-  actor_thread() = default;
+  /// The arguments are those of `event_loop`.
+  explicit actor_thread(std::size_t max_events = 1'000,
+                        actors::wake_mode mode = actors::wake_mode::descriptor)
+      : loop_(actors_, max_events, mode) {}
   ~actor_thread() { stop(); }
   actor_thread(const actor_thread&) = delete;
   actor_thread& operator=(const actor_thread&) = delete;
 
   actors::loop_scheduler& actors() { return actors_; }
   asio::io_context& io() { return loop_.io(); }
+  bool is_this_thread() const { return thread_.get_id() == std::this_thread::get_id(); }
   /// Makes the thread call `before_sleep` soon. Thread-safe.
   void wake() { loop_.wake(); }
 
@@ -52,7 +56,7 @@ class actor_thread {
 
  private:
   actors::loop_scheduler actors_{actors::time_source::real};
-  actors::event_loop loop_{actors_};
+  actors::event_loop loop_;
   std::latch started_{1};
   std::thread thread_;
 };

@@ -20,12 +20,11 @@ void connection_race::start_next() {
     if (!cancelled)
       next.socket.close(ignored);
   });
+  open_private(next.socket, next.target.protocol()); // after a failure, Asio tries too, and reports why
   next.socket.async_connect(next.target, [self = shared_from_this(), &next](boost::system::error_code error) {
     const bool has_timed_out = error ? error == asio::error::operation_aborted : !next.socket.is_open();
     self->on_connect(next, has_timed_out ? make_error_code(asio::error::timed_out) : error);
   });
-  if (next.socket.is_open())
-    close_on_exec(next.socket.native_handle());
   next_timer_.expires_after(head_start);
   next_timer_.async_wait([self = shared_from_this()](boost::system::error_code cancelled) {
     if (!cancelled)

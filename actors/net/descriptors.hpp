@@ -2,18 +2,29 @@
 // Keeps the connections that others open from using up the file descriptors that a node needs itself.
 
 #include "actors/runtime/asio.hpp"
+#include "actors/trace/standard_streams.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
-#include <fcntl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 
 namespace troupe::net {
 
-/// Asio lets child processes inherit its sockets. They would keep a port bound, and hide the end of this
-/// process from its peers.
-inline void close_on_exec(int descriptor) { ::fcntl(descriptor, F_SETFD, FD_CLOEXEC); }
+/// Opens a TCP socket or acceptor. Asio's own `open` lets child processes inherit it. They would keep a port
+/// bound, and hide the end of this process from its peers.
+template <class Socket>
+boost::system::error_code open_private(Socket& socket, const asio::ip::tcp& protocol) {
+  const int descriptor = above_standard_streams(::socket(protocol.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  boost::system::error_code error(descriptor < 0 ? errno : 0, boost::system::system_category());
+  if (!error)
+    socket.assign(protocol, descriptor, error);
+  if (error && descriptor >= 0)
+    ::close(descriptor);
+  return error;
+}
 
 /// How many descriptors, the highest ones, are kept for the node's files and peers.
 constexpr rlim_t reserved_descriptors(rlim_t limit) { return std::clamp<rlim_t>(limit / 10, 24, 160); }

@@ -25,9 +25,16 @@ void dialer::start(resolver& names, handler on_done) {
 void dialer::on_resolved(const resolver::result& found) {
   on_resolved_ = nullptr;
   met_silence_ = found.addresses.empty();
-  if (found.addresses.empty())
-    return finish(nullptr, "cannot resolve the host name: " + found.error);
-  for (const auto& address : found.addresses)
+  auto addresses = found.addresses;
+  if (addresses.empty())
+    errors_ = "cannot resolve the host name: " + found.error;
+  boost::system::error_code has_no_hint;
+  if (const auto hint = asio::ip::make_address(target_.hint, has_no_hint);
+      !has_no_hint && !is_ip_address(target_.address.host) && std::ranges::count(addresses, hint) == 0)
+    addresses.push_back(hint);
+  if (addresses.empty())
+    return finish(nullptr, errors_);
+  for (const auto& address : addresses)
     if (tls_ != nullptr || address.is_loopback())
       endpoints_.emplace_back(address, target_.address.port);
   if (endpoints_.empty())

@@ -20,6 +20,8 @@ class dialer : public std::enable_shared_from_this<dialer> {
     std::size_t skip = 0;            ///< moves this many of the IP addresses to the end
     /// Receives the name and HOST:PORT of another holder of a peer certificate that has answered instead.
     std::function<void(const std::string& name, const std::string& endpoint)> on_other_member{};
+    /// An IP address at which the peer has been seen. It is tried too, in case DNS fails or is out of date.
+    std::string hint{};
   };
   /// Receives the stream, or null and a description of the failure.
   using handler = std::function<void(std::unique_ptr<stream>, const std::string& error)>;

@@ -15,61 +15,65 @@ listener::listener(asio::io_context& io, const std::string& address, std::uint16
                    std::function<void(boost::system::error_code)> on_error)
     : acceptor_(io), retry_timer_(io), on_accept_(std::move(on_accept)), on_error_(std::move(on_error)) {
   const asio::ip::tcp::endpoint endpoint(asio::ip::make_address(address), port);
-  acceptor_.open(endpoint.protocol());
-  close_on_exec(acceptor_.native_handle());
+  protocol_ = endpoint.protocol();
+  if (const auto error = open_private(acceptor_, protocol_))
+    throw boost::system::system_error(error);
   acceptor_.set_option(asio::socket_base::reuse_address(true));
   if (endpoint.address().is_v6() && endpoint.address().is_unspecified()) // leaves IPv4 to another listener
     acceptor_.set_option(asio::ip::v6_only(true));
   acceptor_.bind(endpoint);
   acceptor_.listen();
-  // With either default, a synchronous accept could block.
   acceptor_.non_blocking(true);
-  acceptor_.set_option(asio::socket_base::enable_connection_aborted(true));
-  accept();
+  await_connection();
 }
 
-void listener::accept() {
-  // The listener may be destroyed after a completed accept has been queued.
-  acceptor_.async_accept(
-      [this, alive = std::weak_ptr(alive_)](boost::system::error_code error, asio::ip::tcp::socket socket) {
-        if (alive.expired())
-          return;
-        if (!error)
-          return on_accepted(std::move(socket));
-        if (error == asio::error::connection_aborted)
-          return accept();
-        if (on_error_)
-          on_error_(error);
-        accept_later();
-      });
-}
+/// A child process that has not called `exec` yet would keep the port if the socket were only closed.
+listener::~listener() { ::shutdown(acceptor_.native_handle(), SHUT_RDWR); }
 
-/// An asynchronous accept would take only one connection for each round of all busy clients.
-void listener::accept_backlog() {
-  boost::system::error_code error;
-  asio::ip::tcp::socket socket(acceptor_.get_executor());
-  acceptor_.accept(socket, error);
-  error ? accept() : on_accepted(std::move(socket));
-}
-
-void listener::on_accepted(asio::ip::tcp::socket socket) {
-  paced_executor::on(acceptor_.get_executor()).execute([this, alive = std::weak_ptr(alive_)] {
+/// The listener may be destroyed after the handler has been queued.
+auto listener::accept_if_alive() {
+  return [this, alive = std::weak_ptr(alive_)](auto... /*error*/) {
     if (!alive.expired())
-      accept_backlog();
-  });
-  close_on_exec(socket.native_handle());
-  boost::system::error_code ignored;
-  socket.set_option(asio::ip::tcp::no_delay(true), ignored);
+      accept();
+  };
+}
+
+void listener::await_connection() { acceptor_.async_wait(asio::socket_base::wait_read, accept_if_alive()); }
+
+/// Asio's own accept lets child processes inherit the socket, and takes only one connection for each round of
+/// all busy clients.
+void listener::accept() {
+  const int descriptor =
+      above_standard_streams(::accept4(acceptor_.native_handle(), nullptr, nullptr, SOCK_CLOEXEC));
+  boost::system::error_code error(descriptor < 0 ? errno : 0, boost::system::system_category());
+  if (error == asio::error::would_block)
+    return await_connection();
+  if (error && error != asio::error::connection_aborted)
+    return accept_later(error);
+  paced_executor::on(acceptor_.get_executor()).execute(accept_if_alive());
+  if (error)
+    return;
+  asio::ip::tcp::socket socket(acceptor_.get_executor());
+  socket.assign(protocol_, descriptor, error);
+  if (error) {
+    ::close(descriptor);
+    return;
+  }
+  socket.set_option(asio::ip::tcp::no_delay(true), error);
   on_accept_(std::move(socket));
 }
 
 /// Backs off after a failed accept (EMFILE); an immediate retry would spin.
-void listener::accept_later() {
+void listener::accept_later(boost::system::error_code error) {
+  if (on_error_)
+    on_error_(error);
   retry_timer_.expires_after(std::chrono::milliseconds(100));
-  retry_timer_.async_wait([this](boost::system::error_code cancelled) {
-    if (!cancelled)
-      accept();
-  });
+  retry_timer_.async_wait(accept_if_alive());
+}
+
+bool lacks_ipv6(std::string_view address, boost::system::error_code error) {
+  return (address == "::1" || address == "::") &&
+         (error.value() == EADDRNOTAVAIL || error.value() == EAFNOSUPPORT);
 }
 
 } // namespace troupe::net

@@ -9,6 +9,12 @@ namespace troupe::net {
 
 namespace {
 
+/// Keeps OpenSSL from freeing its global state at exit, when the threads of a node may still use it. Only the
+/// first initialization can ask for that, so this precedes the program's global objects.
+[[gnu::constructor(101)]] void keep_openssl_at_exit() {
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+}
+
 /// Boost 1.74 has no message for system errors, such as a missing file, that OpenSSL 3 reports.
 std::string tls_error_message(const boost::system::error_code& error) {
   const auto code = static_cast<unsigned>(error.value());

@@ -3,11 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace troupe::actors {
 
 namespace {
+
+template <class Alternative, class Variant>
+const Alternative* get_if(const std::optional<Variant>& value) {
+  return value ? std::get_if<Alternative>(&*value) : nullptr;
+}
 
 std::vector<std::string> find_differing(const std::map<std::string, std::uint64_t>& hashes) {
   std::map<std::uint64_t, std::size_t> counts;
@@ -22,17 +26,21 @@ std::vector<std::string> find_differing(const std::map<std::string, std::uint64_
 
 } // namespace
 
-bool admin_requests::on_reply(request_ticket ticket, reply& result) {
+bool admin_requests::on_failure(request_ticket ticket, reply& failure) {
+  const auto found = pending_.find(ticket);
+  if (found != pending_.end())
+    found->second.failure = std::move(failure);
+  return found != pending_.end();
+}
+
+void admin_requests::on_result(request_ticket ticket, admin_result result) {
   const auto found = pending_.find(ticket);
   if (found == pending_.end())
-    return false;
-  auto& [outcome, text] = result;
-  if (outcome == outcome::ok && text.starts_with(admin_success))
-    std::from_chars(text.data() + admin_success.size(), text.data() + text.size(),
-                    found->second.number.emplace());
+    return;
+  if (auto* const rejection = std::get_if<admin_rejected>(&result))
+    found->second.failure = {outcome::no_effect, std::move(rejection->reason)};
   else
-    found->second.failure = {outcome == outcome::ok ? outcome::no_effect : outcome, std::move(text)};
-  return true;
+    found->second.result = std::move(result);
 }
 
 void admin_requests::on_hash(const std::string& member, const state_hash& hash) {
@@ -43,8 +51,8 @@ void admin_requests::on_hash(const std::string& member, const state_hash& hash) 
 
 void admin_requests::on_own_removal(std::string_view own_name) {
   for (auto& [ticket, pending] : pending_)
-    pending.has_left =
-        pending.request.command[0] == remove_member_command && pending.request.command[1] == own_name;
+    if (const auto* const removal = get_if<remove_member>(pending.request.admin))
+      pending.has_left = removal->name == own_name;
 }
 
 admin_requests::output admin_requests::poll(instant now, const node_members& members,
@@ -57,7 +65,7 @@ admin_requests::output admin_requests::poll(instant now, const node_members& mem
         results.emplace_back(at, std::move(*result));
       return result.has_value();
     };
-    return pending.request.command[0] == remove_member_command
+    return get_if<remove_member>(pending.request.admin)
                ? complete(due.removals, finish_removal(pending, now, members))
                : complete(due.comparisons, finish_comparison(pending, now, members, own_name));
   });
@@ -67,12 +75,13 @@ admin_requests::output admin_requests::poll(instant now, const node_members& mem
 /// The caller may switch the machine off as soon as it is told `ok`, so the quorum must not need it any more.
 std::optional<reply> admin_requests::finish_removal(const pending_request& removal, instant now,
                                                     const node_members& members) {
-  const auto name = removal.request.command[1];
-  if (removal.has_left && !removal.number) // it may have been replaced, so its name can still be in use
+  const auto& name = get_if<remove_member>(removal.request.admin)->name;
+  const auto* const removed = get_if<member_removed>(removal.result);
+  if (removal.has_left && !removed) // it may have been replaced, so its name can still be in use
     return reply{outcome::ok, "this node has left the cluster"};
-  if (removal.has_left || (removal.number && members.has_left({static_cast<std::uint16_t>(*removal.number)})))
+  if (removal.has_left || (removed && members.has_left(removed->id)))
     return reply{outcome::ok, fmt::format("{} has left the cluster", name)};
-  if (!removal.number || now < removal.request.deadline)
+  if (!removed || now < removal.request.deadline)
     return removal.failure;
   return reply{outcome::unknown,
                fmt::format("timed out: {} has been removed, but the quorum may still need its vote. Leave it "
@@ -83,9 +92,10 @@ std::optional<reply> admin_requests::finish_removal(const pending_request& remov
 std::optional<state_comparison> admin_requests::finish_comparison(const pending_request& comparison,
                                                                   instant now, const node_members& members,
                                                                   const std::string& own_name) {
-  if (!comparison.number && !comparison.failure)
+  const auto* const begun = get_if<comparison_begun>(comparison.result);
+  if (!begun && !comparison.failure)
     return std::nullopt;
-  state_comparison result{comparison.number.value_or(0), comparison.hashes,
+  state_comparison result{begun ? begun->index.value : 0, comparison.hashes,
                           find_differing(comparison.hashes)};
   result.problem = comparison.failure.value_or(reply{}).value;
   // Until it has its own hash, this node's table can lack members, even itself.

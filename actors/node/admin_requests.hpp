@@ -1,10 +1,10 @@
 #pragma once
-// Completes a node's calls of `remove_member` and `compare_states`. Each begins as an administrative command,
-// which the forwarder treats like a write, and then waits for more than its reply.
+// Completes a node's calls of `remove_member` and `compare_states`. Each begins as an administrative
+// operation, which the forwarder treats like a write, and then waits for more than its reply.
 
-#include "actors/forwarding/forwarder.hpp"
+#include "actors/node/node_members.hpp"
+#include "actors/node/submission.hpp"
 #include "actors/node/types.hpp"
-#include "actors/state/node_members.hpp"
 
 namespace troupe::actors {
 
@@ -18,8 +18,9 @@ class admin_requests {
 
   bool empty() const { return pending_.empty(); }
   void add(const submission& request) { pending_.insert_or_assign(request.ticket, pending_request{request}); }
-  /// Takes the reply, and returns true, if the ticket is that of an administrative command.
-  bool on_reply(request_ticket ticket, reply& result);
+  /// Takes a reply that says why there is no result. Returns false if the ticket is not that of an operation.
+  bool on_failure(request_ticket ticket, reply& failure);
+  void on_result(request_ticket ticket, admin_result result);
   /// @param member  the sender's name
   void on_hash(const std::string& member, const state_hash& hash);
   /// This node is about to stop, because it has left the cluster. The reply to its own removal may be late.
@@ -32,8 +33,8 @@ class admin_requests {
   struct pending_request {
     submission request;
     std::optional<reply> failure{};
-    std::optional<std::uint64_t> number{}; ///< see `admin_success`
-    bool has_left = false;                 ///< this node, which was to be removed
+    std::optional<admin_result> result{}; ///< never a rejection, which is a `failure`
+    bool has_left = false;                ///< this node, which was to be removed
     std::map<std::string, std::uint64_t> hashes{};
   };
 

@@ -17,24 +17,34 @@ void admission::check() {
   silent_checks_ = std::move(counts);
 }
 
+bool admission::is_reachable(const node_member& member) const {
+  const auto* const receiver = peers_.reached_at(member.endpoint());
+  return receiver && receiver->id == member.id && is_running(member);
+}
+
+bool admission::is_responsive(const node_member& member) const {
+  return is_reachable(member) && peers_.is_responsive(member.endpoint());
+}
+
 std::vector<replica_id> admission::reachable_members(replica_id self) const {
   std::vector<replica_id> ids{self};
   for (const auto* const list : {&members_.members(), &members_.leaving()})
-    for (const auto& member : *list) {
-      const auto* const receiver = peers_.reached_at(member.endpoint());
-      if (receiver && receiver->id == member.id && is_running(member))
+    for (const auto& member : *list)
+      if (is_reachable(member))
         ids.push_back(member.id);
-    }
   return ids;
 }
 
-/// A leader that has just lost its quorum could append a join, and commit it much later, when the member that
-/// it replaces is back with its data.
-bool admission::reaches_quorum(replica_id self) const {
+bool admission::is_quorum(const std::vector<replica_id>& ids) const {
   const auto& configuration = members_.configuration();
   const auto is_voter = [&](replica_id id) { return configuration.is_voter(id); };
-  return 2 * static_cast<std::size_t>(std::ranges::count_if(reachable_members(self), is_voter)) >
-         configuration.voters.size();
+  return 2 * static_cast<std::size_t>(std::ranges::count_if(ids, is_voter)) > configuration.voters.size();
+}
+
+bool admission::others_are_quorum(replica_id self) const {
+  auto others = reachable_members(self);
+  std::erase(others, self);
+  return is_quorum(others);
 }
 
 std::string admission::describe_conflict() const {
@@ -44,7 +54,8 @@ std::string admission::describe_conflict() const {
         return fmt::format(
             "{0} at {1} belongs to another cluster than {2}. Decide which one has the data to keep. "
             "Then start the other node with an empty directory, so that it joins. To keep both "
-            "clusters apart, take {0} out of the initial_cluster of {2}",
+            "clusters apart, take {0} out of the initial_cluster of {2}. If you have stopped the other "
+            "cluster, restart {2}",
             listed.name, listed.address, identity_.name);
   return {};
 }
@@ -73,33 +84,35 @@ std::string admission::refusal_of_leader(const endpoint& sender, cluster::direct
                      min_silent_checks);
 }
 
-admission::verdict admission::answer(const endpoint& sender, const cluster::bootstrap_request& request,
+admission::verdict admission::decide(const endpoint& sender, const cluster::bootstrap_request& request,
                                      const cluster::bootstrap_outcome& own, replica_id leader) const {
   verdict result;
   const auto* const namesake = members_.find(sender.name);
-  result.answer.is_name_running = namesake && (namesake->id == own.self || is_running(*namesake));
-  cluster::cluster_exists answer{own.cluster_name};
+  result.reply.is_name_running = namesake && (namesake->id == own.self || is_running(*namesake));
+  cluster::cluster_exists reply{own.cluster_name};
   if (const auto* const joined = members_.find_joiner(request.directory, sender))
-    answer.new_id = joined->id;
-  else if (result.answer.is_name_running)
-    answer.refusal = fmt::format("a member named {} is running at {}. Stop that one, or choose another name",
-                                 sender.name, namesake->address);
-  else if (leader == no_replica || (leader == own.self && !reaches_quorum(leader)))
-    answer.refusal =
+    reply.new_id = joined->id;
+  else if (result.reply.is_name_running)
+    reply.refusal = fmt::format("a member named {} is running at {}. Stop that one, or choose another name",
+                                sender.name, namesake->address);
+  // A leader that has just lost its quorum could append a join, and commit it much later, when the member
+  // that it replaces is back with its data.
+  else if (leader == no_replica || (leader == own.self && !is_quorum(reachable_members(leader))))
+    reply.refusal =
         "it has no leader. A majority of its voters must run with their data. If that is lost for "
-        "good, save the state with load_directory, stop all nodes, and found a new cluster";
+        "good, destroy all nodes, and pass the result of load_directory or load_backup to restore";
   else if (leader != own.self)
-    answer.refusal = "only its leader can";
-  else if (answer.refusal = refusal_of_leader(sender, request.directory); answer.refusal.empty())
-    answer.last_id = members_.last_id();
+    reply.refusal = "only its leader can";
+  else if (reply.refusal = refusal_of_leader(sender, request.directory); reply.refusal.empty())
+    reply.last_id = members_.last_id();
 
-  if (cluster::is_join_due(request, answer))
+  if (cluster::is_join_due(request, reply))
     result.proposal = {sender.name, sender.address, request.directory, request.last_id,
                        namesake ? namesake->session : session_id{}};
-  result.answer.response = {request.directory, request.epoch, std::move(answer)};
-  result.answer.founders = own.founders;
+  result.reply.response = {request.directory, request.epoch, std::move(reply)};
+  result.reply.founders = own.founders;
   for (const auto& member : members_.members())
-    result.answer.members.push_back(member.endpoint());
+    result.reply.members.push_back(member.endpoint());
   return result;
 }
 

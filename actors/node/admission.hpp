@@ -12,7 +12,7 @@ class admission {
   static constexpr unsigned min_silent_checks = 5;
 
   struct verdict {
-    frames::bootstrap_answer answer;
+    frames::bootstrap_reply reply;
     std::optional<admit_member> proposal{};
   };
 
@@ -24,11 +24,15 @@ class admission {
   void check();
   /// @param own  the cluster and the id of this node
   /// @param leader  `no_replica` if this node knows none
-  verdict answer(const endpoint& sender, const cluster::bootstrap_request& request,
+  verdict decide(const endpoint& sender, const cluster::bootstrap_request& request,
                  const cluster::bootstrap_outcome& own, replica_id leader) const;
 
   /// The members with which this node has working connections in both directions, and itself.
   std::vector<replica_id> reachable_members(replica_id self) const;
+  /// Whether it is among those, and has been heard within two seconds.
+  bool is_responsive(const node_member& member) const;
+  /// Whether the other members that it reaches are a quorum without it.
+  bool others_are_quorum(replica_id self) const;
   /// Whether this node has founded its cluster alone, and has never admitted another.
   bool is_lone_founder() const { return !members_.empty() && members_.last_id() == replica_id{0}; }
   /// Says why a lone founder must not serve requests: it lists a node of another cluster, which may be
@@ -37,7 +41,8 @@ class admission {
 
  private:
   bool is_running(const node_member& member) const;
-  bool reaches_quorum(replica_id self) const;
+  bool is_reachable(const node_member& member) const;
+  bool is_quorum(const std::vector<replica_id>& ids) const;
   std::string refusal_of_leader(const endpoint& sender, cluster::directory_id directory) const;
 
   const node_identity& identity_;

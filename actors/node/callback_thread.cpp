@@ -45,20 +45,36 @@ void callback_thread::finish() {
     thread_.join();
 }
 
+void callback_thread::detach(std::shared_ptr<void> owner) {
+  const std::lock_guard lock(mutex_);
+  is_finishing_ = true;
+  owner_ = std::move(owner);
+  thread_.detach();
+  changed_.notify_one();
+}
+
+bool callback_thread::await_idle(duration timeout) {
+  std::unique_lock lock(mutex_);
+  return idle_.wait_for(lock, timeout, [this] { return queue_.empty() && !is_working_; });
+}
+
 duration callback_thread::busy_time() const {
   const auto since = busy_since_.load(std::memory_order_relaxed);
   return since == duration::zero() ? since : std::chrono::steady_clock::now().time_since_epoch() - since;
 }
 
-void callback_thread::work() {
+std::shared_ptr<void> callback_thread::work() {
   std::vector<job> taken;
   for (;;) {
     {
       std::unique_lock lock(mutex_);
+      is_working_ = false;
+      idle_.notify_all();
       changed_.wait(lock, [this] { return is_finishing_ || !queue_.empty(); });
       if (queue_.empty())
-        return;
+        return std::move(owner_);
       taken.swap(queue_);
+      is_working_ = true;
     }
     for (auto& next : taken) {
       busy_since_.store(std::chrono::steady_clock::now().time_since_epoch(), std::memory_order_relaxed);

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -31,20 +32,28 @@ class callback_thread {
   void run_or_post(job next);
   /// Waits for the jobs that have been posted. Later ones are dropped.
   void finish();
+  /// Like `finish`, but does not wait.
+  /// @param owner  keeps this object alive; released when the last job has returned
+  void detach(std::shared_ptr<void> owner);
+  /// Waits until no job is left. Returns false after the timeout.
+  bool await_idle(duration timeout);
 
   bool is_this_thread() const { return std::this_thread::get_id() == id_; }
   /// For how long the current job has been running; 0 if there is none.
   duration busy_time() const;
 
  private:
-  void work();
+  /// Returns the owner that `detach` was given.
+  std::shared_ptr<void> work();
   void run(const job& next) const;
 
   std::function<void(const std::string&)> on_exception_;
   std::mutex mutex_;
-  std::condition_variable changed_;
+  std::condition_variable changed_, idle_;
   std::vector<job> queue_;
+  bool is_working_ = false;
   bool is_finishing_ = false;
+  std::shared_ptr<void> owner_;
   std::atomic<duration> busy_since_{}; ///< on the steady clock; 0 between jobs
   std::thread thread_{[this] { work(); }};
   std::thread::id id_ = thread_.get_id();

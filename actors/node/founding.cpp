@@ -37,8 +37,7 @@ node_file create_node_file(disk::file_system& files, const node_identity& identi
 node_file open_node_file(disk::file_system& files, const node_identity& identity) {
   auto stored = disk::read_metadata<node_file>(files);
   auto file = stored ? std::move(*stored) : create_node_file(files, identity);
-  if (file.version != node_file{}.version)
-    refuse_directory(files, "was written by a later version of Troupe");
+  check_version(files, file);
   if (file.application != identity.application)
     refuse_directory(
         files, fmt::format("belongs to the application {}, not {}", file.application, identity.application));
@@ -54,6 +53,17 @@ node_file open_node_file(disk::file_system& files, const node_identity& identity
 }
 
 } // namespace
+
+void check_version(disk::file_system& files, const node_file& file) {
+  if (file.version > node_file{}.version)
+    refuse_directory(files, "was written by a later version of Troupe");
+  if (file.version < node_file{}.version)
+    refuse_directory(files,
+                     "was written by an earlier development version of Troupe. Read the state with that "
+                     "version's load_directory, save it with your own code, and pass it to restore");
+  if (file.is_restore_unfinished())
+    refuse_directory(files, "a restore into it has not finished. Call restore again");
+}
 
 founding::founding(disk::file_system& files, const node_identity& identity)
     : files_(files), identity_(identity), file_(open_node_file(files, identity)),
@@ -97,16 +107,16 @@ cluster::bootstrap_request founding::request_for(const endpoint& contact) const 
   return request;
 }
 
-void founding::on_answer(const endpoint& contact, frames::bootstrap_answer answer) {
+void founding::on_reply(const endpoint& contact, frames::bootstrap_reply reply) {
   const auto position = position_of(contact);
-  if (!position || answer.response.requester != directory() ||
-      answer.response.epoch != bootstrapper_.request_for(*position).epoch)
+  if (!position || reply.response.requester != directory() ||
+      reply.response.epoch != bootstrapper_.request_for(*position).epoch)
     return;
-  bootstrapper_.on_response(*position, answer.response);
-  for (const auto& member : answer.members)
+  bootstrapper_.on_response(*position, reply.response);
+  for (const auto& member : reply.members)
     on_member_seen(member);
-  if (std::holds_alternative<cluster::cluster_exists>(answer.response.answer))
-    answers_of_members_.insert_or_assign(*position, std::move(answer));
+  if (std::holds_alternative<cluster::cluster_exists>(reply.response.answer))
+    answers_of_members_.insert_or_assign(*position, std::move(reply));
   else
     answers_of_members_.erase(*position);
 }
@@ -129,9 +139,9 @@ bool founding::advance(bool may_found) {
   file_.bootstrap = bootstrapper_.state();
   if (auto& result = file_.bootstrap.outcome; result && result->founders.empty()) {
     file_.joined_at = {identity_.self().address};
-    for (const auto& [position, answer] : answers_of_members_)
-      if (std::get<cluster::cluster_exists>(answer.response.answer).cluster == result->cluster_name)
-        result->founders = answer.founders;
+    for (const auto& [position, reply] : answers_of_members_)
+      if (std::get<cluster::cluster_exists>(reply.response.answer).cluster == result->cluster_name)
+        result->founders = reply.founders;
   }
   disk::write_metadata(files_, file_);
   check_address();
@@ -162,10 +172,12 @@ std::string describe_node_error(const std::exception& error, const node_identity
   return fmt::format(
       "{}. {}", error.what(),
       identity.listed.size() > 1
-          ? "Move the directory away, and start the node with an empty one. It then joins in place of its "
+          ? "Stop the node if it runs, move what is left of the directory away, and start the node with an "
+            "empty one. It then joins in place of its "
             "former self, while a majority of the voters runs without it. Never start it on an older copy"
-          : "Replace the directory with an older copy, which loses the writes since then, or empty it, which "
-            "deletes the state");
+          : "Stop the node if it runs, and move what is left of the directory away. Then restore a backup, "
+            "which loses the writes "
+            "since then, or start with an empty directory and no state");
 }
 
 } // namespace troupe::actors

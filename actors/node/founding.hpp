@@ -24,15 +24,24 @@ struct node_identity {
 
 /// The metadata file that marks a node's directory.
 struct node_file {
-  std::uint32_t version = 1;
+  std::uint32_t version = 2; ///< also of the entries and the snapshots
   std::string application;
   std::string name;
   cluster::bootstrap_state bootstrap; ///< its outcome has the founders, also if this node has joined
   bool has_log = false;               ///< Raft may have used the directory, so a missing log has been lost
   encoding::added<1, std::string> joined_at = {}; ///< its address, unless it is a founder
   encoding::added<2, bool> has_lost_entries = {}; ///< a leader has said so
-  TROUPE_FIELDS("node", version, application, name, bootstrap, has_log, joined_at, has_lost_entries);
+  /// `restore` has written it, or has begun to. It has finished once `has_log` is set.
+  encoding::added<3, bool> is_restored = {};
+  TROUPE_FIELDS("node", version, application, name, bootstrap, has_log, joined_at, has_lost_entries,
+                is_restored);
+
+  bool is_restore_unfinished() const { return is_restored.value && !has_log; }
 };
+
+/// @throws disk::disk_error unless this version can read the directory that has the file, and that is
+/// complete
+void check_version(disk::file_system& files, const node_file& file);
 
 /// A node's directory, apart from its log. After an exception, the object must not be used again.
 class founding {
@@ -51,7 +60,7 @@ class founding {
   /// The nodes to ask: the listed ones, and the members that this node has heard of.
   std::vector<endpoint> contacts() const;
   cluster::bootstrap_request request_for(const endpoint& contact) const;
-  void on_answer(const endpoint& contact, frames::bootstrap_answer answer);
+  void on_reply(const endpoint& contact, frames::bootstrap_reply reply);
   void on_unreachable(const endpoint& contact, std::string reason);
   /// A member of some cluster has connected. This node then founds none.
   void on_member_seen(const endpoint& member);
@@ -69,6 +78,7 @@ class founding {
 
   const cluster::bootstrap_outcome& outcome() const { return *file_.bootstrap.outcome; }
   bool has_joined() const { return !file_.joined_at.value.empty(); }
+  bool is_restored() const { return file_.is_restored.value; }
   disk::log_identity log_identity() const;
   /// Call when the log exists, before Raft sends a message.
   /// @throws disk::disk_error
@@ -85,7 +95,7 @@ class founding {
   const node_identity& identity_;
   node_file file_;
   cluster::bootstrapper bootstrapper_;
-  std::map<std::size_t, frames::bootstrap_answer> answers_of_members_; ///< the latest, by contact
+  std::map<std::size_t, frames::bootstrap_reply> answers_of_members_; ///< the latest, by contact
 };
 
 /// Words an error, and adds what to do if it shows that data was lost.

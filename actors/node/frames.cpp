@@ -14,14 +14,14 @@ bool is_valid(const endpoint& node) {
   return cluster::is_valid_member_name(node.name) && address && address->port != 0;
 }
 
-bool is_valid(const bootstrap_answer& answer) {
+bool is_valid(const bootstrap_reply& reply) {
   replica_id next{0};
-  for (const auto& founder : answer.founders)
+  for (const auto& founder : reply.founders)
     if (founder.id.value != next.value++ || !is_valid(endpoint{founder.name, founder.address}))
       return false;
-  const auto* const existing = std::get_if<cluster::cluster_exists>(&answer.response.answer);
-  return (!existing || (!answer.founders.empty() && cluster::is_valid_member_name(existing->cluster))) &&
-         std::ranges::all_of(answer.members, [](const endpoint& member) { return is_valid(member); });
+  const auto* const existing = std::get_if<cluster::cluster_exists>(&reply.response.answer);
+  return (!existing || (!reply.founders.empty() && cluster::is_valid_member_name(existing->cluster))) &&
+         std::ranges::all_of(reply.members, [](const endpoint& member) { return is_valid(member); });
 }
 
 std::string_view problem_of(const frame& decoded) {
@@ -29,11 +29,12 @@ std::string_view problem_of(const frame& decoded) {
     return validate_message(raft->message);
   if (const auto* const handshake = std::get_if<hello>(&decoded))
     return is_valid(handshake->sender) ? "" : "its name or its address is invalid";
-  if (const auto* const answer = std::get_if<bootstrap_answer>(&decoded))
-    return is_valid(*answer) ? "" : "it names invalid members";
+  if (const auto* const reply = std::get_if<bootstrap_reply>(&decoded))
+    return is_valid(*reply) ? "" : "it names invalid members";
   const auto* const node = std::get_if<for_node>(&decoded);
   const auto* const request = node ? std::get_if<node_request>(&node->message) : nullptr;
-  return request && request->command.empty() ? "a request has no command" : "";
+  return request && !(request->is_valid() && request->sequence) ? "a request has no command, or no number"
+                                                                : "";
 }
 
 } // namespace

@@ -15,13 +15,13 @@ using endpoint = cluster::listed_member;
 namespace troupe::actors::frames {
 
 /// Increment it for a change that a running cluster could not follow.
-inline constexpr std::uint32_t protocol_version = 2;
+inline constexpr std::uint32_t protocol_version = 3;
 
 /// Large enough for a log entry with the largest command, or for the largest reply.
 inline constexpr std::size_t max_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_bytes = 4 << 10;
-/// Large enough for a `bootstrap_answer`.
-inline constexpr std::size_t max_answer_bytes = 64 << 10;
+/// Large enough for a `bootstrap_reply`.
+inline constexpr std::size_t max_reply_bytes = 64 << 10;
 
 // The codes of the handshake differ from all of the server's, so neither takes the other for a peer.
 
@@ -41,13 +41,15 @@ struct hello {
   endpoint sender;
   std::string receiver; ///< the name of the node that the sender has dialed
   encoding::added<1, frames::credentials> credentials;
-  TROUPE_CODED_FIELDS("hello", 64, version, application, cluster, sender, receiver, credentials);
+  encoding::added<2, session_id> session = {}; ///< tells the sender from a process on a copy of its directory
+  TROUPE_CODED_FIELDS("hello", 64, version, application, cluster, sender, receiver, credentials, session);
 };
 
 /// It is sent again when the receiver of the connection gets its id.
 struct welcome {
   credentials receiver;
-  TROUPE_CODED_FIELDS("welcome", 65, receiver);
+  session_id session;
+  TROUPE_CODED_FIELDS("welcome", 65, receiver, session);
 };
 
 /// The other answer to a `hello`. Its receiver closes the connection.
@@ -79,16 +81,16 @@ struct for_founding {
 };
 
 /// The answer to `for_founding`. Only a member sets more than `response`.
-struct bootstrap_answer {
+struct bootstrap_reply {
   cluster::bootstrap_response response;
   std::vector<cluster::initial_member> founders = {}; ///< the log begins with these members
   std::vector<endpoint> members = {};                 ///< so that a joining node finds the leader
   bool is_name_running = false; ///< it hears from a member with the name of the requester
-  TROUPE_CODED_FIELDS("bootstrap_answer", 71, response, founders, members, is_name_running);
+  TROUPE_CODED_FIELDS("bootstrap_reply", 71, response, founders, members, is_name_running);
 };
 
 using frame = std::variant<for_raft, for_node, hello, welcome, refusal, echo, cluster::receipt, for_founding,
-                           bootstrap_answer>;
+                           bootstrap_reply>;
 
 /// Appends the frame, with its length.
 void encode(std::string& out, const frame& message);

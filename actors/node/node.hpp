@@ -43,53 +43,83 @@ struct node_options {
   std::filesystem::path data;
 
   /// A directory with `ca.pem`, and with `NAME.pem` and `NAME.key` for this node. The common name in that
-  /// certificate must be the node's name. Required unless all members are on loopback.
+  /// certificate must be the node's name. Without `NAME.pem`, the node takes cert-manager's `ca.crt`,
+  /// `tls.crt` and `tls.key`. It reads the files again within seconds of a change. Required unless all
+  /// members are on loopback.
   std::filesystem::path peer_certs{};
   /// The `IP:PORT` to listen at. The default is this node's address in `initial_cluster`, or its port on all
-  /// IPv4 interfaces if that address has a host name.
+  /// interfaces if that address has a host name. `[::]:PORT` serves both IPv4 and IPv6.
   std::string listen{};
 
   /// After this long, a request is answered with `unknown` or `no_effect`.
   std::chrono::milliseconds timeout{10'000};
   /// Further requests are refused while the unanswered ones take this much memory. While the replies that
-  /// wait for their callbacks take more, no further request is sent to the leader.
+  /// wait for their callbacks take more, no further request is begun.
   std::size_t max_pending_bytes = 64 << 20;
-  /// How long one call of the state machine or of a callback may take. A longer one shows in `status`. If the
-  /// state machine keeps a committed write waiting for three seconds longer than this, the node gives up its
-  /// leadership.
+  /// How long one call of the state machine or of a callback may take. A longer one shows in `status`. Three
+  /// seconds later, a leader steps down even if no other node is fit to lead.
   std::chrono::milliseconds max_call_time{10'000};
-  /// A snapshot replaces the log once that has grown by this much, and by the size of the last snapshot.
+  /// A snapshot replaces the log once that has grown by this much, and by the size of the last snapshot. It
+  /// comes earlier if the commands since the last one have taken seconds to execute.
   std::size_t snapshot_after_bytes = 8 << 20;
 
   /// Records every message of the actors in this file, for `troupe-trace`. If it exists, a number is appended
   /// to its name. The default is `PREFIX.ID` if the environment variable `TROUPE_TRACE` is `PREFIX`.
+  /// If the file fails or cannot keep up, tracing stops, and the log says so.
   std::filesystem::path trace{};
+  /// Keeps the latest records of the trace in this much memory, for `save_trace`: 0, or 64 KiB to 256 MiB.
+  std::size_t trace_buffer_bytes = 0;
   /// Receives each line of the node's log, without a newline. Serious ones begin with `warning:` or
-  /// `error:`.
+  /// `error:`. It has a thread of its own, so it can run at the same time as another callback. While it
+  /// blocks, the node goes on, and drops lines beyond 10,000.
   std::function<void(std::string_view)> on_log{};
+  /// Receives the status at the start and after each change, in order, except when only indexes have changed.
+  /// Changes that happen while it waits or runs are merged into one call. The last call has the phase
+  /// `stopped`, also if the node is destroyed. The first can come before the constructor has returned.
+  std::function<void(const node_status&)> on_status{};
   /// Called once if the node cannot go on, or has been removed, with the reason. It is not called when the
-  /// node is destroyed.
+  /// node is destroyed. It may destroy the node, and create a new one on the same directory. It can be called
+  /// before the constructor has returned, so hold one mutex wherever you assign or reset the node's pointer.
   std::function<void(std::string_view)> on_stop{};
 };
 
 /// One replica, which runs on threads of its own. All functions are thread-safe.
 ///
 /// A node is a guest in your process: it installs no signal handler, prints nothing, and never ends the
-/// process. If the disk fails, or the state machine throws in anything but a read, the node stops, and
-/// `status` says why.
+/// process. If the disk fails, or the state machine throws in `apply`, `save` or while it loads its state,
+/// the node stops, and `status` says why. If the process runs out of file descriptors, the node waits until
+/// it has some again.
 ///
-/// The callbacks of a node run one at a time, on a thread that does nothing else. They may call `submit` and
-/// `status`. An exception from one is logged, and has no other effect.
+/// Your code runs on these threads. Those of the node block all signals but faults.
+///
+/// - The state machine's thread: its calls, `make_state` for a snapshot, and the functions of `with_state`.
+/// - The callbacks' thread: `on_reply`, `on_status` and `on_stop`.
+/// - The log's thread: `on_log`.
+/// - The caller's thread: `make_state` in the constructor, and the state machine's destructor in the node's.
+///   In `submit`, `is_read` of a second state machine, and `on_reply` after a refusal.
+///
+/// Callbacks may call any function of the node. An exception from one is logged, and has no other effect.
+/// Your code must not end or cancel a thread of the node.
+///
+/// The program may return from `main`, or call `exit` once on any thread, while a node runs. Troupe destroys
+/// nothing that the node needs, but your own global objects must outlive a node that uses them. So that TLS
+/// keeps working, linking the node turns off OpenSSL's cleanup at exit (`OPENSSL_INIT_NO_ATEXIT`). Do not
+/// call `OPENSSL_cleanup` while a node exists.
 class node {
  public:
   /// Opens the directory and the port, and starts. Does not wait for the other members.
   /// @throws std::invalid_argument if an option is invalid
-  /// @throws std::runtime_error if the directory, the port, a certificate or the trace file is unusable
+  /// @throws std::runtime_error if the directory, the port, a certificate or the folder of the trace is
+  /// unusable
   explicit node(node_options options);
   /// Gives pending requests up to a second, and then hands over the leadership within another. Answers the
-  /// remaining writes with `unknown`, and waits until the state machine and all callbacks have returned.
-  /// What those last callbacks submit is dropped. In one of its own callbacks it returns at once, and all
-  /// this happens in the background.
+  /// remaining writes with `unknown`, and waits for the current call of the state machine and for all
+  /// callbacks. What those last callbacks submit is dropped. If `on_log` blocks for longer than
+  /// `max_call_time`, it is left behind.
+  ///
+  /// In one of the node's callbacks, it frees the port and the directory too, and the callbacks that are due
+  /// follow when that one has returned. In a call of the state machine, it waits only a second for the
+  /// callbacks, and the directory is freed soon after that call. In a forked child, it does nothing.
   ~node();
   node(const node&) = delete;
   node& operator=(const node&) = delete;
@@ -97,8 +127,8 @@ class node {
   /// Executes a command, whether or not this node leads. Does not block.
   ///
   /// A write is executed at most once, and the writes of this node in the order of their submission. A read
-  /// is linearizable, but may overtake a write that has not been answered yet. A command and a reply may each
-  /// have up to 32 MiB.
+  /// is executed on this node, and is linearizable. It may miss a write that has not been answered yet, and
+  /// may see one that is submitted later. A command and a reply may each have up to 32 MiB.
   ///
   /// @param on_reply  called once. If the node refuses the command at once, because it is empty or too large,
   ///   too many are pending or the node has stopped, that happens on the caller's thread
@@ -117,10 +147,37 @@ class node {
   /// for up to `timeout` for those that have not answered.
   std::future<state_comparison> compare_states();
 
+  /// Makes another member the leader. Does not block. Requests wait meanwhile, and do not fail.
+  ///
+  /// The outcome is `ok` once this node knows the new leader, or if the named member leads already. It is
+  /// `no_effect` if that member is unknown, a learner, out of reach or not fit to lead. After `unknown`, the
+  /// leader may still change.
+  /// @param to  a member's name. By default, the leader chooses a fit voter
+  std::future<reply> transfer_leadership(std::string_view to = {});
+
+  /// Runs a function on this node's state machine, like a read. Does not block. The function must not change
+  /// the state, or keep a reference to it. The node executes nothing else meanwhile.
+  ///
+  /// The outcome is `ok` when it has returned. It is `no_effect` if it has thrown, or has not begun within
+  /// `timeout`. Once the future is ready, the function is not running, and never will.
+  std::future<reply> with_state(state_function function, freshness wanted = freshness::linearizable);
+  /// Writes the state to a new file, while the cluster serves. Does not block. The file has every write that
+  /// was acknowledged before this call, on any node. `load_backup` reads it.
+  ///
+  /// The outcome is `ok` once the file is complete and synced. After `no_effect`, no file has been created:
+  /// the path exists, the disk is full, no quorum has answered within `timeout`, or another backup is in
+  /// progress. If the process is killed, `FILE.unfinished-*` remains.
+  std::future<reply> backup(const std::filesystem::path& file);
+  /// Writes the trace buffer to a new file, for `troupe-trace`. Blocks until that is written. It works after
+  /// the node has stopped, too.
+  /// @throws std::runtime_error if `trace_buffer_bytes` is 0, the node has not joined a cluster yet, or the
+  ///   file exists or cannot be written
+  void save_trace(const std::filesystem::path& file);
+
   /// Blocks until the node's phase is `ready`, and returns true. Returns false after the timeout, or as soon
   /// as the node has stopped; `status` then says why. Requests need not wait for this.
   bool wait_until_ready(std::chrono::milliseconds timeout = std::chrono::seconds(30)) const;
-  /// Returns the phase, the leader, the members and any problem. Does not block.
+  /// Returns the phase, the leader, the indexes, the members and any problem. Does not block.
   node_status status() const;
 
   /// Returns a function that submits like `submit`, and that may outlive the node. It then refuses all
@@ -132,7 +189,8 @@ class node {
   std::shared_ptr<process> process_;
 };
 
-/// Reads the state out of a stopped node's directory, without changing it, for when a majority is lost.
+/// Reads the state out of the directory of a node that has been destroyed, without changing it, for when a
+/// majority is lost.
 ///
 /// It loads the snapshot and executes the whole log. The result can therefore include writes that were never
 /// acknowledged. It lacks acknowledged ones that this node had not got.
@@ -140,5 +198,22 @@ class node {
 ///   whatever the state machine throws
 loaded_state load_directory(const std::filesystem::path& data, std::string_view application,
                             const state_machine_factory& make_state);
+
+/// Reads a file that `node::backup` has written, of this or an earlier version.
+/// @throws std::runtime_error if it is unreadable, truncated, damaged or not of this application, and
+/// whatever
+///   the state machine throws
+loaded_state load_backup(const std::filesystem::path& file, std::string_view application,
+                         const state_machine_factory& make_state);
+
+/// Writes the directory of the first member of a new cluster, which has this state. Then create a `node` with
+/// the same options, and start the other members with empty directories.
+///
+/// Call it for exactly one member, after the old cluster has stopped. No member of that cluster can take part
+/// in the new one. The index and the term continue from those of `state`, and the time does not go back. If
+/// the call fails or is interrupted, no node starts on the directory until it has been repeated.
+/// @throws std::invalid_argument if an option is invalid, or if `make_state` cannot load the state
+/// @throws std::runtime_error if the directory is not empty, or cannot be written
+void restore(const node_options& options, loaded_state state);
 
 } // namespace troupe

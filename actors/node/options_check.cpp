@@ -1,10 +1,9 @@
 #include "actors/node/options_check.hpp"
 
-#include "actors/state/node_members.hpp"
+#include "actors/node/node_members.hpp"
 #include "protocol/quote.hpp"
 
 #include <fmt/format.h>
-#include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -60,52 +59,43 @@ node_identity check_identity(const node_options& options) {
   return identity;
 }
 
-host_port choose_listen_address(const node_options& options) {
-  if (options.listen.empty()) {
-    auto own = parse_address("initial_cluster", options.initial_cluster.at(options.name));
-    if (!is_ip_address(own.host))
-      own.host = is_loopback_host(own.host) ? "127.0.0.1" : "0.0.0.0";
-    return own;
-  }
-  auto address = parse_address("listen", options.listen);
-  expect(is_ip_address(address.host), "listen", fmt::format("{} is not an IP address", address.host));
-  expect(is_loopback_host(address.host) || !options.peer_certs.empty(), "peer_certs",
-         fmt::format("is required, because {} is not on loopback", options.listen));
-  return address;
-}
-
-/// A certificate that the peers will refuse is an error here, where its file is known.
-asio::ssl::context load_certificates(const node_options& options) {
-  const auto files = net::certificate_files(options.peer_certs.string(), options.name);
-  auto tls = net::make_peer_tls_context(files);
-  if (const auto name = net::common_name(SSL_CTX_get0_certificate(tls.native_handle())); name != options.name)
-    throw net::tls_error(fmt::format("{}: issued to {}, but this node is {}", files.certificate, quote(name),
-                                     quote(options.name)));
-  for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT})
-    if (const int result = net::verify_own_certificate(tls.native_handle(), purpose, std::time(nullptr));
-        result != X509_V_OK && result != X509_V_ERR_CERT_NOT_YET_VALID) // the issuer's clock may be ahead
-      throw net::tls_error(fmt::format("{}: not trusted by {}: {}", files.certificate, files.ca,
-                                       X509_verify_cert_error_string(result)));
-  return tls;
+/// A host name may stand for addresses of either family, and `[::]` for all addresses of both.
+std::vector<host_port> choose_listen_addresses(const node_options& options) {
+  const bool is_listed = options.listen.empty();
+  const auto address = is_listed ? parse_address("initial_cluster", options.initial_cluster.at(options.name))
+                                 : parse_address("listen", options.listen);
+  const auto& [host, port] = address;
+  expect(is_listed || is_ip_address(host), "listen", fmt::format("{} is not an IP address", host));
+  expect(is_loopback_host(host) || !options.peer_certs.empty(), "peer_certs",
+         fmt::format("is required, because {} is not on loopback", to_string(address)));
+  if (is_ip_address(host) && host != "::")
+    return {address};
+  if (is_loopback_host(host))
+    return {{"127.0.0.1", port}, {"::1", port}};
+  return {{"0.0.0.0", port}, {"::", port}};
 }
 
 } // namespace
 
 checked_options check_options(const node_options& options) {
-  checked_options checked{check_identity(options), choose_listen_address(options), std::nullopt,
-                          options.trace.string()};
+  checked_options checked{check_identity(options), choose_listen_addresses(options), options.trace.string()};
   if (const char* const prefix = std::getenv("TROUPE_TRACE"); prefix && options.trace.empty()) {
     checked.trace_path = prefix;
     checked.is_trace_prefix = true;
   }
+  // The file is created later, when the program may have changed its directory.
+  if (!checked.trace_path.empty())
+    checked.trace_path = std::filesystem::absolute(checked.trace_path);
   expect(options.make_state != nullptr, "make_state", "the function is empty");
   expect(!options.data.empty(), "data", "a node needs a directory");
   check_duration("timeout", options.timeout);
   check_duration("max_call_time", options.max_call_time);
   expect(options.max_pending_bytes > 0, "max_pending_bytes", "must be positive");
   expect(options.snapshot_after_bytes > 0, "snapshot_after_bytes", "must be positive");
-  if (!options.peer_certs.empty())
-    checked.tls = load_certificates(options);
+  // Saving the buffer holds up the node while it is copied.
+  expect(options.trace_buffer_bytes == 0 ||
+             (options.trace_buffer_bytes >= 64 << 10 && options.trace_buffer_bytes <= 256 << 20),
+         "trace_buffer_bytes", "must be 0, or from 64 KiB to 256 MiB");
   return checked;
 }
 

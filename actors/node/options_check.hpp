@@ -1,7 +1,6 @@
 #pragma once
 // Validates the options of a `troupe::node`, and derives what its parts need.
 
-#include "actors/net/tls.hpp"
 #include "actors/node/founding.hpp"
 #include "actors/node/node.hpp"
 #include "protocol/cluster/host_port.hpp"
@@ -10,13 +9,12 @@ namespace troupe::actors {
 
 struct checked_options {
   node_identity identity; ///< with canonical addresses
-  host_port listen_at;
-  std::optional<asio::ssl::context> tls;
+  std::vector<host_port> listen_at;
   std::string trace_path;       ///< empty for none
   bool is_trace_prefix = false; ///< the id of the node must be appended
 };
 
-/// @throws std::invalid_argument for an invalid option, net::tls_error for an unusable certificate
+/// @throws std::invalid_argument for an invalid option
 checked_options check_options(const node_options& options);
 
 } // namespace troupe::actors

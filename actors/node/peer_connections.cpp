@@ -36,9 +36,10 @@ void send_back(connection& link, const frames::frame& message) {
 } // namespace
 
 peer_connections::peer_connections(const node_identity& identity, cluster::directory_id directory,
-                                   const node_members& members, connection_host& host,
+                                   session_id session, const node_members& members, connection_host& host,
                                    connection_listener& listener)
-    : identity_(identity), members_(members), host_(host), listener_(listener), own_{directory} {}
+    : identity_(identity), members_(members), host_(host), listener_(listener), own_{directory},
+      session_(session) {}
 
 void peer_connections::set_peers(const std::vector<endpoint>& wanted) {
   for (auto& other : peers_) {
@@ -65,9 +66,18 @@ void peer_connections::announce(std::string cluster_name, replica_id id) {
     if (to.inbound && !to.inbound_cluster.empty() && !is_in_cluster(to))
       close_inbound(to); // its next `hello` is refused
     else if (to.inbound)
-      to.inbound->send(frames::welcome{own_});
+      to.inbound->send(frames::welcome{own_, session_});
     dial(to);
   }
+}
+
+void peer_connections::reconnect() {
+  for (auto& to : peers_)
+    if (to.state == outbound_state::open) {
+      std::exchange(to.outbound, nullptr)->abort();
+      to.state = outbound_state::idle;
+      dial(to);
+    }
 }
 
 void peer_connections::close() {
@@ -82,28 +92,31 @@ void peer_connections::close() {
     other.link->close();
 }
 
-void peer_connections::send(peer& to, const frames::frame& message) {
+bool peer_connections::send(peer& to, const frames::frame& message) {
   if (to.state != outbound_state::open || to.outbound->queued_bytes() > max_queued_bytes)
-    return;
+    return false;
   if (const auto* const raft = std::get_if<frames::for_raft>(&message))
     to.monitor.on_raft_message(raft->message);
   to.monitor.on_queued(to.outbound->send(message));
+  return true;
 }
 
-void peer_connections::send(replica_id to, const frames::frame& message) {
+bool peer_connections::send(replica_id to, const frames::frame& message) {
+  bool is_queued = false;
   for (auto& other : peers_)
     if (other.receiver.id != no_replica && (to == other.receiver.id || to == no_replica))
-      send(other, message);
+      is_queued |= send(other, message);
+  return is_queued;
 }
 
-void peer_connections::ask(const endpoint& to, const cluster::bootstrap_request& request) {
+void peer_connections::send_request(const endpoint& to, const cluster::bootstrap_request& request) {
   if (auto* const other = find(to))
     send(*other, frames::for_founding{request});
 }
 
-void peer_connections::answer(const endpoint& to, const frames::bootstrap_answer& answer) {
+void peer_connections::send_reply(const endpoint& to, const frames::bootstrap_reply& reply) {
   if (const auto* const other = find(to); other && other->inbound)
-    send_back(*other->inbound, answer);
+    send_back(*other->inbound, reply);
 }
 
 void peer_connections::check() {
@@ -153,6 +166,11 @@ const frames::credentials* peer_connections::heard_from(const endpoint& other) c
                                                                                             : nullptr;
 }
 
+bool peer_connections::is_responsive(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->idle_checks < 2;
+}
+
 const endpoint* peer_connections::endpoint_of(replica_id id) const {
   const auto found = std::ranges::find_if(
       peers_, [&](const peer& other) { return is_in_cluster(other) && other.sender.id == id; });
@@ -165,7 +183,7 @@ void peer_connections::dial(peer& to) {
   if (is_closed_ || to.state != outbound_state::idle)
     return;
   to.state = outbound_state::dialing;
-  host_.dial(to.endpoint);
+  host_.dial(to.endpoint, to.hints);
 }
 
 void peer_connections::on_dialed(const endpoint& other, connection_ptr established) {
@@ -179,7 +197,8 @@ void peer_connections::on_dialed(const endpoint& other, connection_ptr establish
                                   .cluster = cluster_,
                                   .sender = identity_.self(),
                                   .receiver = other.name,
-                                  .credentials = {own_}});
+                                  .credentials = {own_},
+                                  .session = {session_}});
 }
 
 void peer_connections::on_dial_failed(const endpoint& other, std::string reason) {
@@ -191,7 +210,7 @@ void peer_connections::on_dial_failed(const endpoint& other, std::string reason)
 void peer_connections::fail(peer& to, std::string reason) {
   if (const auto broken = std::exchange(to.outbound, nullptr))
     broken->close();
-  to.state = outbound_state::idle;
+  to.hints.failures += std::exchange(to.state, outbound_state::idle) == outbound_state::open ? 0 : 1;
   host_.schedule(to.backoff, [this, other = to.endpoint] {
     if (auto* const remaining = find(other))
       dial(*remaining);
@@ -209,8 +228,8 @@ void peer_connections::on_outbound_frame(peer& to, frames::frame received) {
   } else if (std::holds_alternative<frames::echo>(received) && is_open) {
     to.monitor.on_echo();
     to.backoff = {};
-  } else if (auto* const answer = std::get_if<frames::bootstrap_answer>(&received); answer && is_open) {
-    listener_.on_bootstrap_answer(to.endpoint, std::move(*answer));
+  } else if (auto* const reply = std::get_if<frames::bootstrap_reply>(&received); reply && is_open) {
+    listener_.on_bootstrap_reply(to.endpoint, std::move(*reply));
   } else if (const auto* const welcome = std::get_if<frames::welcome>(&received)) {
     on_welcome(to, *welcome);
   } else if (const auto* const refusal = std::get_if<frames::refusal>(&received)) {
@@ -223,17 +242,21 @@ void peer_connections::on_outbound_frame(peer& to, frames::frame received) {
 void peer_connections::on_welcome(peer& to, const frames::welcome& welcome) {
   if (std::exchange(to.state, outbound_state::open) != outbound_state::open)
     to.monitor.on_connected();
-  to.outbound->max_frame_bytes = frames::max_answer_bytes;
+  to.outbound->max_frame_bytes = frames::max_reply_bytes;
   to.receiver = welcome.receiver;
+  to.receiver_session = welcome.session;
+  to.hints = {to.outbound->remote_host()};
   to.failure.clear();
   to.is_in_other_cluster = false;
   report(to.receiver.id, peer_connected{to.receiver.id});
   listener_.on_peer_changed(to.endpoint);
 }
 
+/// A node that was down for long may know none of the current members. It believes one that has connected
+/// to it as a member of its cluster, but no other peer that it has merely dialed back.
 void peer_connections::on_refusal(peer& to, const frames::refusal& refusal) {
   to.is_in_other_cluster = refusal.is_other_cluster.value;
-  if (refusal.has_left.value && to.is_wanted && !cluster_.empty())
+  if (refusal.has_left.value && !cluster_.empty() && (to.is_wanted || is_in_cluster(to)))
     listener_.on_removed();
   fail(to, "it refuses this node: " + printable(refusal.reason, frames::max_handshake_bytes));
 }
@@ -299,32 +322,59 @@ std::optional<frames::refusal> peer_connections::check_membership(const frames::
   return std::nullopt;
 }
 
+/// A process on a copy of a member's directory would vote under that member's id. The same member after a
+/// power loss looks alike, but its machine answers the echo by resetting the old connection.
+std::optional<frames::refusal> peer_connections::check_for_copy(const frames::hello& hello) {
+  auto* const original = find(hello.sender);
+  if (!heard_from(hello.sender) || !is_in_cluster(*original) || original->sender != hello.credentials.value ||
+      original->sender_session == hello.session.value)
+    return std::nullopt;
+  send_back(*original->inbound, frames::echo{});
+  return {{fmt::format(
+      "another process with the directory of {} is connected to {}. If that is still running, one of "
+      "the two runs on a copy, and must be stopped",
+      hello.sender.name, identity_.name)}};
+}
+
 void peer_connections::on_hello(handshake_list::iterator source, const frames::frame& received) {
   const auto link = source->link;
   const auto* const hello = std::get_if<frames::hello>(&received);
   if (!hello || source->is_refused)
     return on_closed(*link, "it does not begin with a handshake");
   auto reason = check_hello(*hello, *link);
-  if (const auto refusal = reason.empty() ? check_membership(*hello) : frames::refusal{std::move(reason)}) {
-    source->is_refused = true;
-    listener_.on_rejected(
-        fmt::format("refused a connection from {}: {}", link->remote_host(), refusal->reason));
-    link->send(*refusal);
-    return;
+  auto refusal = reason.empty() ? check_membership(*hello) : frames::refusal{std::move(reason)};
+  if (!refusal)
+    refusal = check_for_copy(*hello);
+  if (!refusal) {
+    handshakes_.erase(source);
+    return admit(*hello, link);
   }
-  handshakes_.erase(source);
-  auto& from = find_or_add(hello->sender);
+  source->is_refused = true;
+  listener_.on_rejected(
+      fmt::format("refused a connection from {}: {}", link->remote_host(), refusal->reason));
+  link->send(*refusal);
+}
+
+void peer_connections::admit(const frames::hello& hello, const connection_ptr& link) {
+  auto& from = find_or_add(hello.sender);
   if (const auto previous = std::exchange(from.inbound, link))
     previous->close(); // any frames that are left on it are stale
-  from.sender = hello->credentials.value;
-  from.inbound_cluster = hello->cluster;
+  from.sender = hello.credentials.value;
+  from.sender_session = hello.session.value;
+  from.inbound_cluster = hello.cluster;
   from.idle_checks = 0;
   from.monitor.on_accepted();
   link->max_frame_bytes = frames::max_bytes;
-  link->send(frames::welcome{own_});
-  report(from.sender.id, peer_connected{from.sender.id});
-  dial(from); // a peer that has restarted need not wait for the backoff
-  if (cluster_.empty() && !hello->cluster.empty())
+  link->send(frames::welcome{own_, session_});
+  if (is_in_cluster(from)) // a joining node must be reachable under its address
+    from.hints.last_host = link->remote_host();
+  // A peer that has restarted waits neither for the backoff, nor for a connection to its last process to
+  // fail.
+  if (from.state == outbound_state::open && from.receiver == from.sender &&
+      from.receiver_session != from.sender_session)
+    fail(from, "it has restarted");
+  dial(from);
+  if (cluster_.empty() && !hello.cluster.empty())
     listener_.on_member_seen(from.endpoint);
 }
 

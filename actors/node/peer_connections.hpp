@@ -7,9 +7,9 @@
 // never reaches its successor. A node dials back whoever connects, and so can answer a leader that is not yet
 // among the members that it knows.
 
-#include "actors/forwarding/messages.hpp"
 #include "actors/node/founding.hpp"
 #include "actors/node/frames.hpp"
+#include "actors/node/messages.hpp"
 
 #include <functional>
 #include <list>
@@ -27,7 +27,9 @@ class connection {
   virtual std::size_t queued_bytes() const = 0;
   /// Discards what is queued. Nothing more is reported about this connection.
   virtual void close() = 0;
-  /// The host at the other end, for the log.
+  /// Like `close`, but also discards what the operating system has not sent yet.
+  virtual void abort() = 0;
+  /// The IP address of the other end.
   virtual std::string remote_host() const = 0;
   /// The common name in the other end's certificate; nullopt without TLS.
   virtual std::optional<std::string> certificate_name() const = 0;
@@ -36,6 +38,12 @@ class connection {
   std::size_t max_frame_bytes = frames::max_handshake_bytes;
 };
 using connection_ptr = std::shared_ptr<connection>;
+
+/// Helps to find a peer whose host name has several addresses, or leads nowhere.
+struct dial_hints {
+  std::string last_host{};  ///< the IP address at which it was last seen; empty if there is none
+  std::size_t failures = 0; ///< since its last `welcome`. Each attempt begins with another address
+};
 
 /// What `peer_connections` needs from the node's host.
 class connection_host {
@@ -46,7 +54,7 @@ class connection_host {
   /// Calls `action` later on the node's thread, unless the node has been destroyed.
   virtual void schedule(duration delay, std::function<void()> action) = 0;
   /// Starts to connect. Later, the host must call `on_dialed` or `on_dial_failed`.
-  virtual void dial(const endpoint& peer) = 0;
+  virtual void dial(const endpoint& peer, const dial_hints& hints) = 0;
 };
 
 /// What `peer_connections` reports. The functions may call it.
@@ -56,9 +64,9 @@ class connection_listener {
   /// These two are called only for members of this node's cluster, once it has one.
   virtual void on_events(peer_events events) = 0;
   virtual void on_messages(from_node messages) = 0;
-  /// Pass the answer to `peer_connections::answer`.
+  /// Pass the answer to `peer_connections::send_reply`.
   virtual void on_bootstrap_request(const endpoint& from, const cluster::bootstrap_request& request) = 0;
-  virtual void on_bootstrap_answer(const endpoint& from, frames::bootstrap_answer answer) = 0;
+  virtual void on_bootstrap_reply(const endpoint& from, frames::bootstrap_reply reply) = 0;
   /// A member of some cluster has connected to this node, which has none.
   virtual void on_member_seen(const endpoint& member) = 0;
   /// The connection to the peer has been established, or its `failure` has a new reason.
@@ -78,21 +86,24 @@ class peer_connections {
 
   /// The references must outlive this object.
   /// @param members  empty until this node has an id. Call `set_peers` after each change
-  peer_connections(const node_identity& identity, cluster::directory_id directory,
+  peer_connections(const node_identity& identity, cluster::directory_id directory, session_id session,
                    const node_members& members, connection_host& host, connection_listener& listener);
 
   /// Dials these, and forgets the others unless they are connected. Turns away those that have left.
   void set_peers(const std::vector<endpoint>& wanted);
   /// Tells all peers that this node has become a member.
   void announce(std::string cluster_name, replica_id id);
+  /// Discards all that this node has queued for its peers, and connects again.
+  void reconnect();
   /// Closes all connections for good.
   void close();
 
   // These drop the frame unless the connection is open and has room.
   /// @param to  `no_replica` for all members
-  void send(replica_id to, const frames::frame& message);
-  void ask(const endpoint& to, const cluster::bootstrap_request& request);
-  void answer(const endpoint& to, const frames::bootstrap_answer& answer);
+  /// @returns whether it was queued
+  bool send(replica_id to, const frames::frame& message);
+  void send_request(const endpoint& to, const cluster::bootstrap_request& request);
+  void send_reply(const endpoint& to, const frames::bootstrap_reply& reply);
 
   /// Why the peer cannot be reached; empty if it can.
   std::string failure(const endpoint& other) const;
@@ -101,6 +112,8 @@ class peer_connections {
   const frames::credentials* reached_at(const endpoint& other) const;
   /// The directory that has recently sent from there; null if none has.
   const frames::credentials* heard_from(const endpoint& other) const;
+  /// Whether the peer has sent anything since the last `check` but one.
+  bool is_responsive(const endpoint& other) const;
   /// Returns the peer that has announced this id, or null.
   const endpoint* endpoint_of(replica_id id) const;
   /// Call once per second.
@@ -126,14 +139,17 @@ class peer_connections {
 
     outbound_state state = outbound_state::idle;
     connection_ptr outbound{};
-    frames::credentials receiver{}; ///< from its `welcome`
+    frames::credentials receiver{}; ///< these two are from its `welcome`
+    session_id receiver_session{};
+    dial_hints hints{};
     instant hello_sent_at{};
     duration backoff{0};
     std::string failure = "not connected yet";
     bool is_in_other_cluster = false; ///< according to its last refusal
 
     connection_ptr inbound{};
-    frames::credentials sender{}; ///< these two are from its `hello`
+    frames::credentials sender{}; ///< these three are from its `hello`
+    session_id sender_session{};
     std::string inbound_cluster{};
     unsigned idle_checks = 0; ///< since the last read
     cluster::connection_monitor monitor{};
@@ -148,7 +164,7 @@ class peer_connections {
 
   void dial(peer& to);
   void fail(peer& to, std::string reason);
-  static void send(peer& to, const frames::frame& message);
+  static bool send(peer& to, const frames::frame& message);
   void on_outbound_frame(peer& to, frames::frame received);
   void on_welcome(peer& to, const frames::welcome& welcome);
   void on_refusal(peer& to, const frames::refusal& refusal);
@@ -156,6 +172,8 @@ class peer_connections {
   void on_hello(handshake_list::iterator source, const frames::frame& received);
   std::string check_hello(const frames::hello& hello, const connection& source) const;
   std::optional<frames::refusal> check_membership(const frames::hello& hello) const;
+  std::optional<frames::refusal> check_for_copy(const frames::hello& hello);
+  void admit(const frames::hello& hello, const connection_ptr& link);
   void on_inbound_read(peer& from, std::vector<frames::frame> received, std::size_t bytes,
                        std::size_t partial_bytes);
   void close_inbound(peer& from);
@@ -174,6 +192,7 @@ class peer_connections {
   connection_listener& listener_;
   std::string cluster_;
   frames::credentials own_;
+  session_id session_;
   std::list<peer> peers_;     ///< only `check` erases any
   handshake_list handshakes_; ///< oldest first
   bool is_closed_ = false;

@@ -30,6 +30,10 @@ class tcp_connector::tcp_connection final : public connection, public net::frame
     std::string().swap(send_queue_);
     stream_->close();
   }
+  void abort() override {
+    reset_socket();
+    close();
+  }
   std::string remote_host() const override { return remote_host_; }
   std::optional<std::string> certificate_name() const override { return stream_->peer_common_name(); }
 
@@ -59,23 +63,30 @@ class tcp_connector::tcp_connection final : public connection, public net::frame
   bool is_closed_ = false;
 };
 
-tcp_connector::tcp_connector(asio::io_context& io, const host_port& listen_at, asio::ssl::context* tls,
-                             std::function<void(const std::string&)> log)
-    : io_(io), tls_(tls), resolver_(io), handshakes_(std::move(log)) {
-  try {
-    listener_.emplace(io, listen_at.host, listen_at.port,
-                      [this](asio::ip::tcp::socket socket) { on_accept(std::move(socket)); });
-  } catch (const boost::system::system_error& error) {
-    throw std::runtime_error(
-        fmt::format("cannot listen at {}: {}", to_string(listen_at), error.code().message()));
-  }
+tcp_connector::tcp_connector(asio::io_context& io, const std::vector<host_port>& listen_at,
+                             asio::ssl::context* tls, callbacks notify)
+    : io_(io), tls_(tls), resolver_(io), handshakes_(std::move(notify.log)),
+      on_shortage_(std::move(notify.on_shortage)) {
+  for (const auto& address : listen_at)
+    try {
+      listeners_.emplace_back(
+          io, address.host, address.port,
+          [this](asio::ip::tcp::socket socket) { on_accept(std::move(socket)); },
+          [this](boost::system::error_code error) {
+            on_shortage_("cannot accept a connection: " + error.message());
+          });
+    } catch (const boost::system::system_error& error) {
+      if (listeners_.empty() || !net::lacks_ipv6(address.host, error.code()))
+        throw std::runtime_error(
+            fmt::format("cannot listen at {}: {}", to_string(address), error.code().message()));
+    }
 }
 
 tcp_connector::~tcp_connector() = default;
 
 void tcp_connector::close() {
   peers_ = nullptr;
-  listener_.reset();
+  listeners_.clear();
   unflushed_.clear();
   for (const auto& attempt : std::exchange(dialers_, {}))
     attempt->cancel();
@@ -83,19 +94,30 @@ void tcp_connector::close() {
     handshakes_.evict_oldest();
 }
 
-void tcp_connector::dial(const endpoint& peer) {
-  const auto attempt = std::make_shared<net::dialer>(
-      io_, tls_, net::dialer::target{parse_host_port(peer.address).value(), tls_ ? peer.name : ""});
+void tcp_connector::dial(const endpoint& peer, const dial_hints& hints) {
+  const auto attempt =
+      std::make_shared<net::dialer>(io_, tls_,
+                                    net::dialer::target{.address = parse_host_port(peer.address).value(),
+                                                        .name = tls_ ? peer.name : "",
+                                                        .skip = hints.failures,
+                                                        .hint = hints.last_host});
   const auto position = dialers_.insert(dialers_.end(), attempt);
   attempt->start(resolver_,
                  [this, peer, position](std::unique_ptr<net::stream> established, const std::string& error) {
-                   const auto finished = *position; // it is still running
+                   const auto finished = std::move(*position); // it is still running
                    dialers_.erase(position);
                    if (established)
-                     peers_->on_dialed(peer, start_connection(std::move(established)));
-                   else
-                     peers_->on_dial_failed(peer, error);
+                     return peers_->on_dialed(peer, start_connection(std::move(established)));
+                   check_for_shortage(peer);
+                   peers_->on_dial_failed(peer, error);
                  });
+}
+
+/// The error of a dial may not show a shortage: the C library then says that it does not know the host.
+void tcp_connector::check_for_shortage(const endpoint& peer) {
+  asio::ip::tcp::socket probe(io_);
+  if (const auto error = net::open_private(probe, asio::ip::tcp::v4()))
+    on_shortage_(fmt::format("cannot connect to {}: {}", peer.name, error.message()));
 }
 
 void tcp_connector::flush() {

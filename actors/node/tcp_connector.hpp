@@ -11,12 +11,19 @@ namespace troupe::actors {
 /// Belongs to the thread of the io_context.
 class tcp_connector {
  public:
+  struct callbacks {
+    /// Receives why a TLS handshake has failed.
+    std::function<void(const std::string&)> log;
+    /// Receives the error if a connection cannot be made or accepted for lack of descriptors or memory.
+    std::function<void(const std::string&)> on_shortage;
+  };
+
   /// Starts to listen. The io_context must not run before `serve`.
+  /// @param listen_at  any but the first is skipped if it needs IPv6, and the machine has none
   /// @param tls  null for plaintext; must outlive this object
-  /// @param log  receives why a TLS handshake has failed
-  /// @throws std::runtime_error if the address cannot be used
-  tcp_connector(asio::io_context& io, const host_port& listen_at, asio::ssl::context* tls,
-                std::function<void(const std::string&)> log);
+  /// @throws std::runtime_error if an address cannot be used
+  tcp_connector(asio::io_context& io, const std::vector<host_port>& listen_at, asio::ssl::context* tls,
+                callbacks notify);
   /// Call `close` first.
   ~tcp_connector();
   tcp_connector(const tcp_connector&) = delete;
@@ -25,7 +32,7 @@ class tcp_connector {
   /// @param peers  receives all events; must be valid until `close`
   void serve(peer_connections& peers) { peers_ = &peers; }
   /// See `connection_host::dial`.
-  void dial(const endpoint& peer);
+  void dial(const endpoint& peer, const dial_hints& hints);
   /// Writes what the connections have queued. Call whenever the actors are idle, so that frames share a
   /// write.
   void flush();
@@ -35,6 +42,7 @@ class tcp_connector {
  private:
   class tcp_connection;
 
+  void check_for_shortage(const endpoint& peer);
   void on_accept(asio::ip::tcp::socket socket);
   std::shared_ptr<tcp_connection> start_connection(std::unique_ptr<net::stream> established);
 
@@ -45,7 +53,8 @@ class tcp_connector {
   net::pending_handshakes handshakes_;
   std::list<std::shared_ptr<net::dialer>> dialers_; ///< those in progress
   std::vector<std::shared_ptr<tcp_connection>> unflushed_;
-  std::optional<net::listener> listener_;
+  std::list<net::listener> listeners_;
+  std::function<void(const std::string&)> on_shortage_;
 };
 
 } // namespace troupe::actors

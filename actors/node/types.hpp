@@ -1,7 +1,6 @@
 #pragma once
 // What a `troupe::node` tells its caller.
 
-#include "actors/forwarding/reply.hpp"
 #include "protocol/state_machine.hpp"
 
 #include <cstdint>
@@ -13,10 +12,27 @@
 
 namespace troupe {
 
+/// What has become of a command.
+enum class outcome {
+  ok,        ///< it was executed, once
+  no_effect, ///< it was not executed and never will be, or it is a read that got no answer
+  unknown ///< a write may have been executed, or may still be: once, and before any later write of its node
+};
+
+/// Returns the enumerator's name.
+constexpr std::string_view to_string(outcome result) {
+  return result == outcome::ok ? "ok" : result == outcome::no_effect ? "no_effect" : "unknown";
+}
+
+struct reply {
+  troupe::outcome outcome = outcome::unknown;
+  std::string value; ///< with `ok`, the state machine's reply; otherwise one sentence that says why not
+};
+
 enum class node_phase {
   founding, ///< its directory is empty, and it waits for all other members
   joining,  ///< its directory is empty, and it has found a cluster, which has not admitted it yet
-  waiting,  ///< it knows no leader, or has not caught up since its start. Requests wait for a leader
+  waiting,  ///< it reaches no leader, or has not caught up since its start. Requests wait for that
   ready,    ///< it knows the leader, and passes requests on to it
   stopped   ///< it has failed or was removed, and refuses all requests. It still holds its directory
 };
@@ -41,6 +57,9 @@ constexpr std::string_view to_string(node_role role) {
 struct member_status {
   std::string address;
   node_role role = node_role::voter;
+  /// Whether this node has working connections with the member, and has heard from it within two seconds.
+  bool is_reachable = false;
+  std::uint64_t applied_index = 0; ///< as the member has last reported it to this node; 0 if it has not
   bool operator==(const member_status&) const = default;
 };
 
@@ -51,6 +70,13 @@ struct node_status {
   std::map<std::string, member_status> members;
   /// Why the node is not ready. A node that is ready can have a problem too, such as a full disk.
   std::string problem;
+  /// The latest term of Raft that this node knows. `leader` is the leader of that term.
+  std::uint64_t term = 0;
+  /// How far this node knows the log to be committed, how far its state machine has executed it, and how much
+  /// of it a snapshot has replaced. All indexes are sampled five times per second.
+  std::uint64_t commit_index = 0;
+  std::uint64_t applied_index = 0;
+  std::uint64_t snapshot_index = 0;
   bool operator==(const node_status&) const = default;
 };
 
@@ -67,13 +93,23 @@ struct state_comparison {
   bool all_agree() const { return problem.empty() && differing.empty() && unanswered.empty(); }
 };
 
-/// The result of `load_directory`.
+/// The argument of `node::with_state`. It gets the state machine, and the index of the last entry in it.
+using state_function = std::function<void(const state_machine&, log_index)>;
+
+/// Which state `node::with_state` may show.
+enum class freshness {
+  linearizable, ///< it has every write that was acknowledged before the call
+  stale         ///< it is this node's current one, however old. That needs no leader
+};
+
+/// The result of `load_backup` and `load_directory`, and the argument of `restore`.
 struct loaded_state {
   std::unique_ptr<state_machine> state; ///< from `make_state`
   /// The position of the last entry. Of several directories, the one with the highest term is the most
   /// complete, and among those the one with the highest index.
   std::uint64_t term = 0;
   std::uint64_t index = 0;
+  wall_time time{}; ///< the `context.time` of that entry
 };
 
 } // namespace troupe

@@ -56,11 +56,10 @@ std::optional<commit_queue::message> commit_queue::pop() {
       router_may_hold_lease_ |= read.until != never;
     return ready;
   }
-  if (!window_.has_credit()) // the router's state now lags the commit index, so it must not serve lease reads
+  // If the router's state has to lag the commit index, it must not serve lease reads.
+  if (!window_.has_credit() || (std::holds_alternative<entry_range>(queue_.front()) && !read_range()))
     return std::exchange(router_may_hold_lease_, false) ? std::optional<message>(lease_expired{})
                                                         : std::nullopt;
-  if (std::holds_alternative<entry_range>(queue_.front()))
-    read_range();
   if (std::holds_alternative<committed>(queue_.front()))
     return take_entries();
   auto snapshot = std::get<install_snapshot>(std::move(queue_.front()));
@@ -69,16 +68,19 @@ std::optional<commit_queue::message> commit_queue::pop() {
   return snapshot;
 }
 
-/// Replaces the beginning of the first range with its entries.
-void commit_queue::read_range() {
+/// Replaces the beginning of the first range with its entries. Returns false if they cannot be read now.
+bool commit_queue::read_range() {
   constexpr std::size_t max_read_bytes = 256 << 10;
   auto& range = std::get<entry_range>(queue_.front());
   auto entries = log_.slice(range.first, max_read_bytes).entries;
+  if (entries.empty())
+    return false;
   entries.resize(std::min<std::uint64_t>(entries.size(), range.last + 1 - range.first));
   range.first = range.first + entries.size();
   if (range.first > range.last)
     queue_.pop_front();
   queue_.emplace_front(committed{std::move(entries)});
+  return true;
 }
 
 /// Takes entries from the first message, up to the end of the window's current half.

@@ -28,8 +28,8 @@ class commit_queue {
   /// Drops the queued entries and snapshots that this snapshot replaces.
   void push(install_snapshot snapshot);
   void push(reads_ready reads);
-  /// The next message that may be sent. Call until it returns nullopt after each `push` and `return_credit`.
-  /// Propagates the exceptions of `raft::log::slice`.
+  /// The next message that may be sent. Call until it returns nullopt after each `push` and `return_credit`,
+  /// and regularly, in case the log could not be read. Propagates the exceptions of `raft::log::slice`.
   std::optional<message> pop();
   void return_credit() { window_.return_credit(); }
 
@@ -39,7 +39,7 @@ class commit_queue {
   };
   using queued_item = std::variant<committed, entry_range, install_snapshot, reads_ready>;
 
-  void read_range();
+  bool read_range();
   committed take_entries();
 
   const raft::log& log_;

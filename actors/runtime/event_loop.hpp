@@ -4,20 +4,32 @@
 #include "actors/runtime/asio.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
 
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
 
 #include <atomic>
 #include <functional>
+#include <optional>
 #include <string>
 
 namespace troupe::actors {
+
+/// How another thread ends the sleep of an event loop.
+enum class wake_mode {
+  /// Writes to a descriptor. The waker takes no lock that the loop needs, which suits a loop that is kept
+  /// busy.
+  descriptor,
+  /// Uses `asio::post`, which needs fewer system calls. A loop without sockets then sleeps on a futex.
+  post
+};
 
 class event_loop {
  public:
   /// @param max_events  I/O events to handle before the actors run again; each extra poll costs a system call
   /// @throws std::system_error if the process has no file descriptor left
-  explicit event_loop(loop_scheduler& actors, std::size_t max_events = 1'000);
+  explicit event_loop(loop_scheduler& actors, std::size_t max_events = 1'000,
+                      wake_mode mode = wake_mode::descriptor);
   /// Clears the wake-up callback, because the actors outlive the loop.
   ~event_loop() {
     actors_.enable_cross_thread_sends([] {});
@@ -62,10 +74,9 @@ class event_loop {
   std::function<instant()> before_sleep_;
   std::function<void(const std::string&)> report_;
   asio::io_context io_{1};
-  /// The eventfd that wakes the loop. `asio::post` would do that while it holds a mutex that the loop needs
-  /// first.
-  asio::posix::stream_descriptor wake_ups_;
-  std::uint64_t wake_up_count_ = 0; ///< only a buffer
+  asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
+  std::optional<asio::posix::stream_descriptor> wake_ups_; ///< an eventfd, for `wake_mode::descriptor`
+  std::uint64_t wake_up_count_ = 0;                        ///< only a buffer
   std::atomic<bool> stopped_{false};
 };
 

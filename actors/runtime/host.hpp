@@ -47,10 +47,11 @@ struct host {
     using namespace std::chrono;
     return wall_time{ceil<milliseconds>(system_clock::now().time_since_epoch()).count()};
   };
-  /// A monotonic clock that keeps running while the machine is suspended. Only a server reads it, for leases.
-  /// Null: the actors' clock does that too.
+  /// A monotonic clock that keeps running while the machine is suspended. It serves a server's leases. The
+  /// simulator uses it to move a node's log time, and a real node has none.
+  /// Null: the actors' clock is used instead.
   std::function<instant()> boot_clock = nullptr;
-  /// Decodes the data of log entries for traces; set by the replica or server.
+  /// Decodes the data of log entries for traces; set by the owner of the actors.
   trace::entry_packer pack_entry = nullptr;
 };
 

@@ -6,6 +6,7 @@
 // the next timer.
 
 #include "actors/runtime/caf.hpp"
+#include "actors/trace/recorder.hpp"
 #include "protocol/types.hpp"
 
 #include <atomic>
@@ -93,6 +94,7 @@ class loop_scheduler final : public job_queue {
   std::deque<caf::resumable*> jobs_; ///< runnable actors; each entry holds a reference
   std::set<caf::resumable*> paused_;
   std::vector<caf::resumable*> paused_jobs_; ///< would be runnable if not paused
+  trace::batch trace_batch_;
 
   std::atomic<std::thread::id> owner_; ///< unset if only one thread uses these actors
   std::mutex wake_mutex_;              ///< held while `wake_` runs, so that its target stays alive

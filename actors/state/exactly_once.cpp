@@ -5,14 +5,11 @@
 //   client, request count       per client, least recently used first, followed by:
 //   MID, 1, reply  or  MID, 0   per request, oldest first; 0 if the reply was too large to cache
 //   overflow label, count       unless the overflow is empty, as in the course replica; then its requests
-//   nodes label, bytes          only in a node: the result of `node_sessions::save`, as one string
-//   members label, bytes        only in a node: likewise `node_members::save`
 //   time label, log time        unless the time is 0, as it always is in the course replica
 //   footer
 
 #include "actors/state/exactly_once.hpp"
 
-#include "protocol/request_entry.hpp"
 #include "protocol/snapshot_format.hpp"
 #include "protocol/stable_hasher.hpp"
 
@@ -27,8 +24,6 @@ namespace {
 
 constexpr std::string_view header = "troupe-requests 2\nclients ";
 constexpr std::string_view overflow_label = "overflow ";
-constexpr std::string_view nodes_label = "nodes ";
-constexpr std::string_view members_label = "members ";
 constexpr std::string_view time_label = "time ";
 constexpr std::string_view footer = "state\n";
 
@@ -38,18 +33,14 @@ std::string overflow_key(std::string_view client, std::string_view mid) {
   return key += mid;
 }
 
-struct skipping_reader final : raft::snapshot_reader {
-  std::optional<std::string> read(std::string_view, bool) override { return std::nullopt; }
-};
-
 } // namespace
 
 /// Serializes the sessions as of its construction, followed by the inner state.
 class exactly_once::writer final : public snapshot_writer {
  public:
+  bool is_abandoned() const override { return inner_ && inner_->is_abandoned(); }
   explicit writer(exactly_once& owner)
-      : owner_(owner), inner_(owner.inner_->take_snapshot()), nodes_(owner.nodes_.save()),
-        members_(owner.members_.save()), time_(owner.time_) {
+      : owner_(owner), inner_(owner.inner().take_snapshot()), time_(owner.time_) {
     sessions_.reserve(owner.sessions_.size());
     for (const auto& client_session : owner.sessions_)
       sessions_.push_back(&client_session);
@@ -99,14 +90,6 @@ class exactly_once::writer final : public snapshot_writer {
       write_requests(out, size_limit);
     if (next_session_ < sessions_.size())
       return;
-    if (!nodes_.empty()) {
-      out += nodes_label;
-      write_text(out, std::exchange(nodes_, {}));
-    }
-    if (!members_.empty()) {
-      out += members_label;
-      write_text(out, members_);
-    }
     if (time_ != wall_time{}) {
       out += time_label;
       write_number(out, static_cast<std::uint64_t>(time_.ms));
@@ -146,8 +129,6 @@ class exactly_once::writer final : public snapshot_writer {
 
   exactly_once& owner_;
   std::unique_ptr<snapshot_writer> inner_;
-  std::string nodes_;
-  std::string members_;
   wall_time time_;
   bool header_written_ = false;
   bool sessions_written_ = false;
@@ -177,8 +158,6 @@ class exactly_once::reader : public raft::snapshot_reader {
   session_list sessions;
   session_index index;
   session_list overflow{1};
-  node_sessions nodes;
-  node_members members;
 
  private:
   enum class part { head, clients, replies, state };
@@ -211,31 +190,9 @@ class exactly_once::reader : public raft::snapshot_reader {
     requests_left_ = count;
     part_ = part::replies;
   }
-  void read_nodes() {
-    const auto bytes = parser_.text();
-    if (parser_.stopped())
-      return;
-    auto loaded = node_sessions::load(bytes);
-    if (!loaded || loaded->empty())
-      return parser_.fail("invalid sessions of nodes");
-    nodes = std::move(*loaded);
-  }
-  void read_members() {
-    const auto bytes = parser_.text();
-    if (parser_.stopped())
-      return;
-    auto loaded = node_members::load(bytes);
-    if (!loaded)
-      return parser_.fail("invalid members");
-    members = std::move(*loaded);
-  }
   void read_footer() {
     if (overflow.front().replies.size() == 0 && parser_.accept(overflow_label))
       return read_overflow();
-    if (nodes.empty() && parser_.accept(nodes_label))
-      return read_nodes();
-    if (members.empty() && parser_.accept(members_label))
-      return read_members();
     if (parser_.accept(time_label))
       time_ = {static_cast<std::int64_t>(parser_.number(max_wall_time.ms))};
     parser_.expect(footer);
@@ -283,17 +240,15 @@ class exactly_once::reader : public raft::snapshot_reader {
 };
 
 exactly_once::exactly_once(state_machine_factory make_state, const router_options& limits)
-    : make_state_(std::move(make_state)), inner_(make_state_()),
-      max_reply_bytes_(limits.max_cached_reply_bytes), max_overflow_bytes_(limits.reply_overflow_bytes) {}
+    : wrapped_state(std::move(make_state)), max_reply_bytes_(limits.max_cached_reply_bytes),
+      max_overflow_bytes_(limits.reply_overflow_bytes) {}
 
 std::optional<std::string> exactly_once::apply(const command& cmd, const apply_context& ctx) {
   if (writers_.empty() && !retired_.empty())
     retired_.pop_front();
   if (const auto* const cached = find_applied(ctx.request))
     return cached->reply;
-  time_ = ctx.time;
-  const running_command running(cmd);
-  auto reply = inner_->apply(cmd, ctx);
+  auto reply = execute(cmd, ctx);
   const auto& [client, mid] = ctx.request;
   const auto found = index_.find(client);
   const auto client_session = found == index_.end() ? make_session(client) : found->second;
@@ -302,44 +257,6 @@ std::optional<std::string> exactly_once::apply(const command& cmd, const apply_c
     add_to_overflow(client, pop_reply(*client_session));
   push_reply(*client_session, {mid, reply.size() <= max_reply_bytes_ ? std::optional(reply) : std::nullopt});
   return reply;
-}
-
-node_sessions::verdict exactly_once::apply_in_order(const node_request& write, const apply_context& ctx) {
-  const auto verdict = nodes_.admit(*write.sequence);
-  if (verdict != node_sessions::verdict::execute)
-    return verdict;
-  if (write.is_admin()) {
-    nodes_.record(*write.sequence, apply_admin(write.command, ctx.index));
-    return verdict;
-  }
-  time_ = ctx.time;
-  const running_command running(write.command);
-  auto reply = inner_->apply(write.command, ctx);
-  nodes_.record(*write.sequence,
-                reply.size() <= max_node_payload_bytes ? std::optional(std::move(reply)) : std::nullopt);
-  return verdict;
-}
-
-std::string exactly_once::apply_admin(const command& cmd, log_index index) {
-  if (cmd[0] == remove_member_command)
-    return members_.on_removal(cmd);
-  return cmd[0] == compare_states_command ? std::string(admin_success) + std::to_string(index.value)
-                                          : "the leader does not know this command";
-}
-
-/// A removed node keeps its session for as long as it has to vote.
-void exactly_once::apply_bookkeeping(const raft::entry& entry) {
-  if (const auto* const configuration = std::get_if<raft::configuration>(&entry.payload)) {
-    members_.on_configuration(*configuration);
-    nodes_.close_if([this](replica_id node) { return members_.has_left(node); });
-  }
-  const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
-  if (const auto join = data ? decode_admit_member(*data) : std::nullopt)
-    members_.on_join(*join);
-  if (const auto opening = decode_open_session(entry); opening && !members_.has_left(opening->node)) {
-    nodes_.open(*opening);
-    members_.on_session(opening->node, nodes_.current(opening->node));
-  }
 }
 
 void exactly_once::push_reply(session& to, reply_cache::entry added) {
@@ -392,11 +309,7 @@ bool exactly_once::may_have_evicted(const request_id& id) const {
 std::unique_ptr<snapshot_writer> exactly_once::take_snapshot() { return std::make_unique<writer>(*this); }
 
 std::unique_ptr<raft::snapshot_reader> exactly_once::make_snapshot_reader() const {
-  return std::make_unique<reader>(inner_->make_snapshot_reader_with(make_state_), max_reply_bytes_);
-}
-
-std::unique_ptr<raft::snapshot_reader> exactly_once::make_session_reader(const router_options& limits) {
-  return std::make_unique<reader>(std::make_unique<skipping_reader>(), limits.max_cached_reply_bytes);
+  return std::make_unique<reader>(make_inner_reader(), max_reply_bytes_);
 }
 
 void exactly_once::load_snapshot(raft::snapshot_reader& source) {
@@ -406,16 +319,13 @@ void exactly_once::load_snapshot(raft::snapshot_reader& source) {
   index_ = std::move(parsed.index);
   retired_.splice(retired_.end(), overflow_);
   overflow_ = std::move(parsed.overflow);
-  nodes_ = std::move(parsed.nodes);
-  if (!parsed.members.empty()) // otherwise they are still the founders
-    members_ = std::move(parsed.members);
   time_ = parsed.time();
-  inner_->load_snapshot(*parsed.inner);
+  inner().load_snapshot(*parsed.inner);
 }
 
 std::uint64_t exactly_once::checksum() const {
   troupe::stable_hasher hasher;
-  hasher.add(troupe::checksum(*inner_));
+  hasher.add(troupe::checksum(inner()));
   const auto add_replies = [&](const reply_cache& replies) {
     for (std::size_t i = 0; i < replies.size(); ++i) {
       hasher.add(replies[i].mid);
@@ -427,8 +337,6 @@ std::uint64_t exactly_once::checksum() const {
     add_replies(client_session.replies);
   }
   add_replies(overflow());
-  if (!nodes_.empty())
-    hasher.add(nodes_.save() + members_.save());
   return hasher.value();
 }
 

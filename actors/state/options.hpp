@@ -7,22 +7,31 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 namespace troupe::actors {
+
+inline constexpr std::size_t default_snapshot_after_bytes = 8 << 20;
+inline constexpr std::size_t default_snapshot_chunk_bytes = 128 << 10;
+/// Once the entries since the last snapshot have taken this long to apply, the next one is due, unless
+/// writing it takes longer. A restart would need that time again.
+inline constexpr duration min_replay_time = std::chrono::seconds(4);
+/// A snapshot that did not fit on the disk is tried again after this long.
+inline constexpr duration snapshot_retry_interval = std::chrono::seconds(10);
 
 /// When and how a router takes snapshots.
 struct snapshot_options {
   /// The least amount of entries between two snapshots, in bytes; see `maybe_begin_snapshot`. 0 disables
   /// snapshots.
-  std::size_t snapshot_after_bytes = 8 << 20;
+  std::size_t snapshot_after_bytes = default_snapshot_after_bytes;
   /// Bytes to serialize per step. The default takes about 0.25 ms.
-  std::size_t snapshot_chunk_bytes = 128 << 10;
+  std::size_t snapshot_chunk_bytes = default_snapshot_chunk_bytes;
   /// False for a node that has neither a disk nor peers. It compacts its log with empty snapshots.
   bool needs_data = true;
-  /// Creates a parser that must accept a snapshot before that replaces the previous one. Null: the router's
-  /// default, which for a `replica` is none.
-  std::unique_ptr<raft::snapshot_reader> (*make_verifier)() = nullptr;
+  /// Creates a parser that must accept a snapshot before that replaces the previous one. Both the function
+  /// and its result may be null.
+  std::function<std::unique_ptr<raft::snapshot_reader>()> make_verifier = nullptr;
 };
 
 /// The limits of the router of a `replica`.
@@ -34,8 +43,8 @@ struct router_options {
   /// The maximum total size of parked requests.
   std::size_t max_parked_bytes = 64 << 20;
   /// See `snapshot_options`.
-  std::size_t snapshot_after_bytes = snapshot_options{}.snapshot_after_bytes;
-  std::size_t snapshot_chunk_bytes = snapshot_options{}.snapshot_chunk_bytes;
+  std::size_t snapshot_after_bytes = default_snapshot_after_bytes;
+  std::size_t snapshot_chunk_bytes = default_snapshot_chunk_bytes;
   /// The largest reply that is cached. The retry of a write with a larger reply gets `ok` without the reply.
   /// Must be equal on all replicas.
   std::size_t max_cached_reply_bytes = SIZE_MAX;

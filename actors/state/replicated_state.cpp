@@ -91,7 +91,10 @@ double replicated_state::snapshot_backlog() const {
 }
 
 void replicated_state::maybe_begin_snapshot() {
-  if (!pending_ && snapshot_backlog() >= 1)
+  // Saving and verifying then take about a tenth of the time, at 100 MB/s.
+  const std::chrono::seconds time_for_size(interval_bytes_ / 5'000'000);
+  const bool is_replay_long = replay_time_ >= std::max<duration>(min_replay_time, time_for_size);
+  if (!pending_ && (snapshot_backlog() >= 1 || (snapshot_backlog() > 0 && is_replay_long)))
     begin_snapshot();
 }
 
@@ -111,6 +114,7 @@ void replicated_state::begin_snapshot(std::optional<std::uint64_t> keep_bytes) {
   auto& pending = pending_.emplace(pending_snapshot{});
   pending.result = {applied_, nullptr, bytes == 0 ? 0 : entries * *keep_bytes / bytes, applied_time_};
   pending.covered_bytes = bytes;
+  replay_time_ = {};
   pending.writer = state_.take_snapshot();
   if (options_.needs_data && options_.make_verifier)
     pending.verifier = options_.make_verifier();
@@ -140,6 +144,8 @@ std::optional<write_snapshot> replicated_state::write_step(std::size_t bytes) {
       (!options_.needs_data && !pending.hasher) ||
       pending.writer->write_chunk(pending.part, std::min(bytes, options_.snapshot_chunk_bytes - size_before));
   pending.offset += pending.part.size() - size_before;
+  if (is_last) // before the verifier builds a second state
+    pending.writer.reset();
   if (pending.verifier && !pending.verification_error)
     pending.verification_error =
         pending.verifier->read(std::string_view(pending.part).substr(size_before), is_last);
@@ -154,7 +160,7 @@ std::optional<write_snapshot> replicated_state::write_step(std::size_t bytes) {
     part = {part.last_index, 0, {}, is_last};
   ++parts_in_flight_;
   if (is_last)
-    pending.writer.reset();
+    pending.verifier.reset();
   if (is_last && pending.hasher)
     last_checksum_ = {version_, part.last_index, pending.hasher->value()};
   return write_snapshot{std::move(part)};

@@ -1,6 +1,6 @@
 #pragma once
-// Tracks how far a state has applied the log, and takes and loads its snapshots in parts. Used by both
-// routers.
+// Tracks how far a state has applied the log, and takes and loads its snapshots in parts. The server
+// uses it too.
 
 #include "actors/messages.hpp"
 #include "actors/state/options.hpp"
@@ -28,7 +28,7 @@ class replicated_state {
   /// @param state  must outlive this object
   /// @param version  the cluster version that labels checksums
   replicated_state(snapshottable& state, snapshot_options options, std::uint32_t version = 1)
-      : state_(state), options_(options), version_(version) {}
+      : state_(state), options_(std::move(options)), version_(version) {}
 
   /// Index and term of the last applied entry.
   log_index applied() const { return applied_; }
@@ -62,6 +62,8 @@ class replicated_state {
   /// the CPU time. 0 while snapshots are disabled, or postponed because one has failed.
   double snapshot_backlog() const;
 
+  /// Adds the time that applying entries has taken, which makes a snapshot due too; see `min_replay_time`.
+  void add_replay_time(duration time) { replay_time_ += time; }
   /// Starts a snapshot if one is due.
   void maybe_begin_snapshot();
 
@@ -176,6 +178,7 @@ class replicated_state {
   snapshot_summary last_snapshot_;
   std::optional<std::string> verification_error_;
   std::uint64_t retry_after_bytes_ = 0; ///< compared with `later_bytes`
+  duration replay_time_{0};             ///< since the last snapshot began
   unsigned abandoned_in_a_row_ = 0;
   std::uint64_t interval_bytes_ = options_.snapshot_after_bytes;
   std::optional<pending_snapshot> pending_;

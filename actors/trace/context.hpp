@@ -16,21 +16,6 @@ struct context {
 
 inline constinit thread_local context current{};
 
-/// True inside a `batch_scope`.
-inline constinit thread_local bool is_batching = false;
-
-/// Batches this thread's records until the outermost scope ends. The thread must not block inside it.
-class batch_scope {
- public:
-  batch_scope() : previous_(std::exchange(is_batching, true)) {}
-  ~batch_scope();
-  batch_scope(const batch_scope&) = delete;
-  batch_scope& operator=(const batch_scope&) = delete;
-
- private:
-  bool previous_;
-};
-
 /// Sets the thread's trace context and restores the previous one on destruction.
 class context_scope {
  public:

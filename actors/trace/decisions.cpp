@@ -39,11 +39,11 @@ constexpr std::array acts{
     TROUPE_ACT(becomes_leader, "becomes the leader of term {own_term}"),
     TROUPE_ACT(enters_term, "becomes a follower in term {term}"),
     TROUPE_ACT(follows, "follows {peer}"),
-    TROUPE_ACT(disregards_message, "disregards a message from {peer}"),
+    TROUPE_ACT(disregards_message, "does not accept a message from {peer}"),
     TROUPE_ACT(steps_down, "steps down"),
     TROUPE_ACT(hands_over, "tells {peer} to campaign at once"),
     TROUPE_ACT(abandons_transfer, "goes on leading"),
-    TROUPE_ACT(stores_entries, "stores entries from {peer}, up to index {index}"),
+    TROUPE_ACT(stores_entries, "stores the entries that {peer} has sent, up to index {index}"),
     TROUPE_ACT(refuses_append, "refuses an append from {peer}"),
     TROUPE_ACT(truncates, "discards its entries from index {index} on"),
     TROUPE_ACT(backs_up, "goes back for {peer}, and sends from index {index} on"),
@@ -100,7 +100,7 @@ constexpr std::array reasons{
     TROUPE_REASON(log_matches, "section 5.3", "its log agrees with the leader's up to the entry before them"),
     TROUPE_REASON(log_too_short, "section 5.3", "the append follows entry {index}, but its own log ends at index {own_index}"),
     TROUPE_REASON(terms_differ, "section 5.3", "the leader's entry {index} is from term {term}, and its own from term {own_term}"),
-    TROUPE_REASON(append_refused, "section 5.3", "{peer} has refused an append for lack of the entry before it"),
+    TROUPE_REASON(append_refused, "section 5.3", "{peer} has refused an append for lack of a matching entry before it"),
     TROUPE_REASON(stored_by_majority, "sections 5.3 and 5.4.2", "a majority has stored that entry, and it is from the current term"),
     TROUPE_REASON(reported_committed, "section 5.3", "its leader {peer} reports that this entry is committed"),
     TROUPE_REASON(voter_knows_commit, own_rule, "{peer}'s reply to its vote request says that an earlier leader has committed this entry"),
@@ -162,15 +162,8 @@ std::string fill_in(std::string_view text, const raft::decision& made, replica_i
 
 } // namespace
 
-const std::vector<std::string_view>& act_names() {
-  static const auto names = names_in(acts);
-  return names;
-}
-
-const std::vector<std::string_view>& reason_names() {
-  static const auto names = names_in(reasons);
-  return names;
-}
+std::vector<std::string_view> act_names() { return names_in(acts); }
+std::vector<std::string_view> reason_names() { return names_in(reasons); }
 
 std::string_view name_of(act what) { return wording_of(what).name; }
 std::string_view name_of(because why) { return wording_of(why).name; }

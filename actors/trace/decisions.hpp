@@ -16,8 +16,8 @@ namespace troupe::trace {
 using replica_namer = std::function<std::string(replica_id)>;
 
 /// The names in traces and drills, which are those of the enumerators, in their order.
-const std::vector<std::string_view>& act_names();
-const std::vector<std::string_view>& reason_names();
+std::vector<std::string_view> act_names();
+std::vector<std::string_view> reason_names();
 std::string_view name_of(raft::act what);
 std::string_view name_of(raft::because why);
 /// Return nullopt for an unknown name.

@@ -211,7 +211,7 @@ void read_header(recording& result, std::string_view line) {
 } // namespace
 
 const value& value::operator[](std::string_view name) const {
-  static const value empty_value;
+  static const auto& empty_value = *new value; // never destroyed: see `scripts/lint --statics`
   for (const auto& [key, node] : members)
     if (key == name)
       return node;

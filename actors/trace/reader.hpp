@@ -4,6 +4,7 @@
 #include "actors/trace/decisions.hpp"
 #include "protocol/command.hpp"
 #include <cstdint>
+#include <map>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -162,6 +163,8 @@ class timeline {
   const std::vector<trace_record>& records() const { return records_; }
   /// The earliest start time of all files, in ns.
   std::int64_t start_time() const;
+  /// The names that the trace gives to replicas, by their ids.
+  std::map<std::string, std::string> member_names() const;
   const trace_record* find(std::uint64_t id) const;
   const trace_record* cause_of(const trace_record& record) const { return find(record.cause); }
   /// The direct effects, in chronological order.

@@ -4,13 +4,13 @@
 
 #include "actors/trace/content.hpp"
 #include "actors/trace/context.hpp"
+#include "actors/trace/fwd.hpp"
 #include "protocol/types.hpp"
 
 #include <atomic>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <cstdio>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -155,32 +155,44 @@ class file_sink : public sink {
   file_sink(const std::string& path, const header& metadata, open_mode mode = open_mode::overwrite);
   ~file_sink() override;
   void write(std::string_view records) override;
+  /// Like `write`, but never blocks. Drops the records if the queue is full or the file has failed, and
+  /// returns which. Otherwise it returns an empty string.
+  std::string try_write(std::string_view records);
+  /// Queues a last line, however full the queue is. If the disk is full, it replaces the end of the file.
+  void write_last_line(std::string line);
   /// Blocks until all records are written.
   void flush() override;
+  /// The same, but returns false after the timeout. The destructor would then block too.
+  bool flush_for(duration timeout);
   /// The first write error, or an empty string. Call after `flush`.
   std::string error() const;
   const std::string& path() const { return path_; }
 
  private:
-  struct closer {
-    void operator()(std::FILE* stream) const { std::fclose(stream); }
-  };
+  void enqueue(std::string_view records);
+  bool is_flushed() const { return pending_.empty() && last_line_.empty() && !is_writing_; }
   void writer_loop();
   std::string write_text_to_file(std::string_view text) const;
+  void replace_end_of_file(std::string_view line) const;
 
   std::string path_;
-  std::unique_ptr<std::FILE, closer> file_;
+  int descriptor_; ///< `exit` would wait for a `FILE` that is blocked
 
   mutable std::mutex mutex_;
   std::condition_variable work_available_;
   std::condition_variable progress_;
   std::string pending_;
+  std::string last_line_;
   std::string error_;
   bool is_writing_ = false;
   bool flush_requested_ = false;
   bool stopping_ = false;
   std::thread writer_;
 };
+
+/// Writes a complete trace of these binary records to a file that does not exist yet.
+/// @throws std::runtime_error with a one-line message containing the path. It then leaves no file
+void write_new_file(const std::string& path, const header& metadata, std::string_view records, instant end);
 
 /// The delivery outcome of a message between replicas, or between a replica and a client.
 struct network_event {
@@ -200,6 +212,32 @@ struct network_event {
 /// write first. Returns an empty view if it is missing.
 std::string_view peek_member(std::string_view message, std::string_view member);
 
+/// The records that wait for the end of a `batch_scope`, and the recorder that they belong to.
+struct batch {
+  recorder* owner = nullptr;
+  packer records;
+};
+
+/// Batches this thread's records until the outermost scope ends. The thread must not block inside it.
+class batch_scope {
+ public:
+  /// @param buffer  the caller keeps it for its capacity. One that belonged to the thread would be destroyed
+  /// by
+  ///   `exit`, before a global node
+  explicit batch_scope(batch& buffer) : is_outermost_(current_ == nullptr) {
+    if (is_outermost_)
+      current_ = &buffer;
+  }
+  ~batch_scope();
+  batch_scope(const batch_scope&) = delete;
+  batch_scope& operator=(const batch_scope&) = delete;
+
+ private:
+  friend recorder;
+  static inline constinit thread_local batch* current_ = nullptr;
+  bool is_outermost_;
+};
+
 /// Assigns record ids and passes records to a sink. Thread-safe. Inside a `batch_scope`, records are buffered
 /// until the scope ends or the batch is full.
 class recorder {
@@ -208,7 +246,9 @@ class recorder {
   recorder() = default;
   /// Starts recording immediately.
   /// @param output  must outlive the recorder
-  explicit recorder(sink& output) : recording_(1), sink_(&output) {}
+  /// @param last_id  its ids follow this one
+  explicit recorder(sink& output, std::uint64_t last_id = 0)
+      : recording_(1), sink_(&output), last_id_(last_id) {}
 
   /// The id of the active recording, or 0 if there is none. Cheap enough to call for every message.
   std::uint32_t recording() const { return recording_.load(std::memory_order_relaxed); }

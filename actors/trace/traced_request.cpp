@@ -1,6 +1,7 @@
 #include "actors/trace/traced_request.hpp"
 
 #include "actors/trace/content.hpp"
+#include "protocol/node_entries.hpp"
 #include "protocol/request_entry.hpp"
 
 namespace troupe::trace {

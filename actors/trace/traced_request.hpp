@@ -1,5 +1,5 @@
 #pragma once
-// How the course replica's log entries appear in traces.
+// How the log entries of a replica or a node appear in traces.
 
 #include "actors/trace/fwd.hpp"
 

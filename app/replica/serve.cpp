@@ -103,7 +103,7 @@ actors::replica_setup make_setup(const replica_arguments& args, simulator_transp
                                  actors::storage& storage, const actors::host& host) {
   return {.self = args.directory.self(),
           .members = {args.directory.members(), {}},
-          .transports = transport.json,
+          .transport = transport.json,
           .disk = &storage,
           .host = host,
           .raft = json::fit_to_transport(args.raft, transport.limits),

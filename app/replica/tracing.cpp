@@ -56,13 +56,8 @@ std::string tracing::dump() {
     const auto dump_path =
         (temp_directory_path() / fmt::format("troupe-{}-{}-{}.jsonl", id_, ::getpid(), ++dump_count_))
             .string();
-    trace::file_sink file(dump_path, header_, trace::file_sink::open_mode::exclusive);
-    file.write(records);
-    trace::recorder(file).end(now());
-    const auto error = file.error();
-    if (error.empty())
-      return fmt::format("trace buffer dumped to {}", dump_path);
-    throw usage_error(error);
+    trace::write_new_file(dump_path, header_, records, now());
+    return fmt::format("trace buffer dumped to {}", dump_path);
   } catch (const std::exception& exception) {
     return fmt::format("cannot dump the trace buffer: {}", exception.what());
   }

@@ -7,7 +7,6 @@ troupe_library(troupe_trace_program PRECOMPILE cli
     export.cpp
     filter.cpp
     html.cpp
-    latency.cpp
     program.cpp
     record_source.cpp
     show.cpp

@@ -27,6 +27,8 @@ std::string ellipsize(std::string text, std::size_t max_bytes);
 /// Returns a line for each of the record's decisions. Each begins with a newline and `indent` spaces.
 std::string format_decisions(const trace::trace_record& record, std::size_t indent);
 
+/// Calls real nodes by their names, as their logs do, and all other replicas by their ids.
+trace::replica_namer namer_of_nodes(const trace::timeline& timeline);
 /// Prints which id belongs to which member, if the trace has names.
 void print_member_names(const trace::timeline& timeline);
 

@@ -87,13 +87,18 @@ std::string format_decisions(const trace::trace_record& record, std::size_t inde
   return lines;
 }
 
+trace::replica_namer namer_of_nodes(const trace::timeline& timeline) {
+  if (std::ranges::none_of(timeline.files(), [](const auto& file) { return file.mode == "real"; }))
+    return [](replica_id id) { return to_string(id); };
+  return [names = timeline.member_names()](replica_id id) {
+    const auto found = names.find(to_string(id));
+    return found == names.end() ? to_string(id) : printable(found->second);
+  };
+}
+
 void print_member_names(const trace::timeline& timeline) {
-  std::map<std::string_view, std::string_view> names;
-  for (const auto& record : timeline.records())
-    if (record.event == "name")
-      names[record.replica] = record.text;
   std::string line;
-  for (const auto& [id, name] : names)
+  for (const auto& [id, name] : timeline.member_names())
     line += fmt::format("{}{} is {}", line.empty() ? "members: " : ", ", printable(id), printable(name));
   if (!line.empty())
     fmt::print("{}\n", line);

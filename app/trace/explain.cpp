@@ -2,13 +2,15 @@
 
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
-#include "app/trace/latency.hpp"
+#include "protocol/quote.hpp"
 #include "testkit/check/trace/client_attempts.hpp"
+#include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/explanation.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
+#include <deque>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <map>
@@ -33,6 +35,7 @@ constexpr std::size_t max_events_after_reply = 6;
 struct explain_options {
   std::string id;
   bool is_event = false;
+  bool is_verbose = false;
   std::string client;
   app::trace_input input;
 };
@@ -55,12 +58,21 @@ void print_path(const trace::timeline& timeline, const std::vector<const trace_r
     fmt::print("  ({} earlier causes omitted; see explain --event {})\n", first, path[first]->id);
   for (std::size_t i = first; i < path.size(); ++i)
     fmt::print("  {}\n", format_step(timeline, *path[i], i == 0 ? path[i]->begin : path[i - 1]->begin));
-  const auto from = std::max(since, path.front()->begin);
-  std::string spent;
-  for (const auto& [stage, ns] : time_by_stage(path, from))
-    if (ns > 0)
-      spent += fmt::format("{} {} {}", spent.empty() ? ":" : ";", stage, format_duration(ns));
-  fmt::print("  took {}{}\n", format_duration(path.back()->begin - from), spent);
+}
+
+/// Lists the parts that have at least a fiftieth of the time.
+void print_delays(const std::vector<trace::delay>& delays) {
+  constexpr std::size_t max_lines = 5;
+  std::int64_t total = 0, rest = 0;
+  for (const auto& part : delays)
+    total += part.ns;
+  for (std::size_t n = 0; n < delays.size(); ++n)
+    if (n < max_lines && 50 * delays[n].ns >= total)
+      fmt::print("  {:>10}  {}\n", format_duration(delays[n].ns), delays[n].text);
+    else
+      rest += delays[n].ns;
+  if (rest > 0)
+    fmt::print("  {:>10}  shorter steps\n", format_duration(rest));
 }
 
 void print_effects(const trace::timeline& timeline, const trace_record& record, int depth,
@@ -87,7 +99,10 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
       return success;
     }
   fmt::print("causes of #{}:\n", record.id);
-  print_path(timeline, timeline.path_to(record), path_begin);
+  const auto path = timeline.path_to(record);
+  print_path(timeline, path, path_begin);
+  fmt::print("that took {}\n", format_duration(record.begin - path.front()->begin));
+  print_delays(trace::delay_finder(timeline).explain(record, path.front()->begin));
   fmt::print("effects:\n");
   auto remaining = max_effects;
   print_effects(timeline, record, 0, remaining);
@@ -97,6 +112,19 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
 }
 
 // ---- requests
+
+/// The MIDs of all attempts of a request in order, including `mid`.
+std::vector<std::string> attempts_of(const trace::timeline& timeline, const std::string& mid) {
+  const auto retries = trace::retried_requests(timeline);
+  std::deque<std::string> attempts{mid};
+  for (const auto& [previous, next] : retries)
+    if (previous == attempts.back())
+      attempts.push_back(next);
+  for (auto pair = retries.rbegin(); pair != retries.rend(); ++pair)
+    if (pair->second == attempts.front())
+      attempts.push_front(pair->first);
+  return {attempts.begin(), attempts.end()};
+}
 
 /// A server numbers the requests of each connection, so there a MID alone may match several.
 struct request_id {
@@ -216,12 +244,25 @@ void print_reply_paths(const trace::timeline& timeline, const std::vector<const 
         path.push_back(arrival);
       }
       print_path(timeline, path, (*sent)->begin);
-      if (path.front()->begin > (*sent)->begin)
-        fmt::print("  before that, the request had waited for {}\n",
-                   format_duration(path.front()->begin - (*sent)->begin));
-      if ((*sent)->type == "submitted" && (*sent)->replica != record->replica && !arrival)
-        fmt::print("  the files do not show that this reply has reached {}\n", (*sent)->replica);
     }
+}
+
+/// Says how long the request has taken, and why. Returns false if it has no `ok` reply of a traced replica.
+bool print_answer(const trace::timeline& timeline, const std::vector<std::string>& mids,
+                  const std::string& client) {
+  const auto all = trace::answered_requests(timeline);
+  const auto found = std::ranges::find_if(all, [&](const auto& request) {
+    return std::ranges::count(mids, request.mid) > 0 && (client.empty() || request.client == client);
+  });
+  if (found == all.end())
+    return false;
+  fmt::print("{} was sent at {}, and answered after {}\n", printable(found->mid),
+             format_seconds(found->began_at() - timeline.start_time()),
+             format_duration(found->ended_at() - found->began_at()));
+  print_delays(trace::delay_finder(timeline).explain(*found));
+  if (found->request->type == "submitted" && found->arrival->replica != found->client)
+    fmt::print("the files do not show that the reply has reached {}\n", found->client);
+  return true;
 }
 
 /// Prints the campaigns and step-downs up to the request's last reply, which are the usual reason for a
@@ -232,13 +273,14 @@ void print_leadership_changes(const trace::timeline& timeline,
   const auto reply = std::find_if(related.rbegin(), related.rend(),
                                   [](const auto* record) { return !trace::replies_in(*record).empty(); });
   const auto* const last = reply == related.rend() ? related.back() : *reply;
+  const auto namer = namer_of_nodes(timeline);
   std::size_t count = 0;
   for (const auto* record = related.front(); record <= last; ++record)
     for (const auto& made : record->decisions)
       if (trace::changes_leadership(made.what) && ++count <= max_lines)
         fmt::print("{}  {} #{:<6} {}\n", count == 1 ? "meanwhile:\n" : "",
                    format_seconds(record->begin - timeline.start_time()), record->id,
-                   trace::describe(made, parse_replica_id(record->replica).value_or(no_replica)));
+                   trace::describe(made, parse_replica_id(record->replica).value_or(no_replica), namer));
   if (count > max_lines)
     fmt::print("  ({} more; see show --why)\n", count - max_lines);
 }
@@ -299,7 +341,7 @@ void print_last_seen(const trace::timeline& timeline, const std::vector<const tr
 }
 
 /// Returns false if the trace has no such request.
-bool explain_request(const trace::timeline& timeline, const request_id& request) {
+bool explain_request(const trace::timeline& timeline, const request_id& request, bool is_verbose) {
   const auto mids = attempts_of(timeline, request.mid);
   const auto related = related_records(timeline, mids, request.client);
   if (related.empty())
@@ -307,13 +349,18 @@ bool explain_request(const trace::timeline& timeline, const request_id& request)
   print_member_names(timeline);
   if (mids.size() > 1)
     fmt::print("the client sent it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
+  const bool has_answer = print_answer(timeline, mids, request.client);
+  if (!has_answer && std::ranges::none_of(related, [](const auto* record) { return is_ok_reply(*record); }))
+    print_last_seen(timeline, related, {mids.back(), request.client});
+  print_leadership_changes(timeline, related);
+  if (has_answer && !is_verbose) {
+    fmt::print("--verbose lists its {} events\n", related.size());
+    return true;
+  }
   fmt::print("related events:\n");
   print_records(timeline, related);
-  print_leadership_changes(timeline, related);
   for (const auto& attempt : mids)
     print_reply_paths(timeline, related, {attempt, request.client});
-  if (std::none_of(related.begin(), related.end(), [](const auto* record) { return is_ok_reply(*record); }))
-    print_last_seen(timeline, related, {mids.back(), request.client});
   return true;
 }
 
@@ -339,7 +386,7 @@ exit_status explain(const explain_options& options) {
         fmt::print("  --client {}  {}\n", client, ellipsize(command, max_description_bytes));
       return bad_input;
     }
-    if (explain_request(timeline, request))
+    if (explain_request(timeline, request, options.is_verbose))
       return success;
   }
   if (event)
@@ -357,6 +404,7 @@ void add_explain(CLI::App& app, exit_status& status) {
   auto* event = command->add_flag("--event", options->is_event, "The id is that of an event");
   command->add_option("--client", options->client, "The client, if several sent a request with this MID")
       ->excludes(event);
+  command->add_flag("--verbose", options->is_verbose, "Also list the events of a request that was answered");
   options->input.add_options(*command);
   command->callback([options, &status] { status = explain(*options); });
 }

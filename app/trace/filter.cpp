@@ -116,7 +116,8 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
     return false;
   if (why && record.kind != event_kind::note && std::ranges::all_of(record.decisions, is_routine))
     return false;
-  if ((changes || why) && record.event == "output")
+  if (((changes || why) && record.event == "output") ||
+      (why && (record.event == "name" || record.event == "state_machine")))
     return false;
   const bool on_network = record.kind == event_kind::network;
   if (!replicas.empty() && !contains(replicas, record.replica) &&

@@ -52,7 +52,9 @@ bool record_source::next(trace::trace_record& record) {
   }
   if (finished_ || !next_line()) {
     if (!complete_ && !finished_)
-      fmt::print(stderr, "troupe-trace: {}: no end record: the process was killed or is still running\n",
+      fmt::print(stderr,
+                 "troupe-trace: {}: no end record: the process was killed or is still running, or its "
+                 "tracing has stopped\n",
                  path_);
     finished_ = true;
     return false;

@@ -52,8 +52,9 @@ fmt::text_style style_of(const trace::trace_record& record) {
 
 class printer {
  public:
-  printer(const show_options& options, std::int64_t start_time)
-      : options_(options), filter_(options.filter), start_time_(start_time), color_(use_color()) {}
+  printer(const show_options& options, std::int64_t start_time, trace::replica_namer namer = nullptr)
+      : options_(options), filter_(options.filter), namer_(std::move(namer)), start_time_(start_time),
+        color_(use_color()) {}
 
   /// Returns false if the record was filtered out.
   bool print(const trace::trace_record& record) {
@@ -61,13 +62,16 @@ class printer {
       return false;
     const auto prefix = fmt::format("{} #{:<6} ", format_seconds(record.begin - start_time_), record.id);
     if (options_.filter.why && record.kind != trace::event_kind::note) {
-      const auto sentences = trace::describe_decisions(record);
+      const auto sentences = trace::describe_decisions(record, namer_);
       for (std::size_t i = 0; i < sentences.size(); ++i)
         if (!is_routine(record.decisions[i]))
           fmt::print("{}{}\n", prefix, sentences[i]);
       return true;
     }
-    auto line = fmt::format("{}{:<14} {}", prefix, location_of(record), describe(record));
+    const auto self = parse_replica_id(record.replica);
+    auto line = fmt::format("{}{:<14} {}", prefix,
+                            self && namer_ && options_.filter.why ? namer_(*self) : location_of(record),
+                            describe(record));
     if (!options_.no_truncate)
       line = ellipsize(std::move(line), max_line_bytes);
     line += format_decisions(record, prefix.size());
@@ -81,6 +85,7 @@ class printer {
  private:
   const show_options& options_;
   trace_app::filter filter_;
+  trace::replica_namer namer_;
   std::int64_t start_time_;
   bool color_;
 };
@@ -135,18 +140,45 @@ exit_status follow(const show_options& options) {
   }
 }
 
-exit_status show(const show_options& options) {
+/// Ids must be uppercase, as they are in traces.
+bool is_replica_id(const std::string& text) {
+  const auto id = parse_replica_id(text);
+  return id && to_string(*id) == text;
+}
+
+/// Replaces each name by the ids that it has had.
+void resolve_replicas(std::vector<std::string>& given, const std::map<std::string, std::string>& names) {
+  for (const auto& text : std::exchange(given, {})) {
+    const auto count = given.size();
+    for (const auto& [id, name] : names)
+      if (name == text)
+        given.push_back(id);
+    if (is_replica_id(text))
+      given.push_back(text);
+    if (given.size() == count)
+      throw usage_error("--replica: must be four hexadecimal digits, such as 0001 or C000, or the name of a "
+                        "member in the trace");
+  }
+}
+
+exit_status show(show_options options) {
   const auto& [from, to] = std::tie(options.filter.from_s, options.filter.to_s);
   if (from && to && *from > *to)
     throw usage_error(fmt::format("--from {} is later than --until {}", *from, *to));
-  if (options.follow)
+  if (options.follow) {
+    for (const auto& text : options.filter.replicas)
+      if (!is_replica_id(text))
+        throw usage_error("--replica: must be four hexadecimal digits, such as 0001 or C000; --follow does "
+                          "not know the names of members");
     return follow(options);
+  }
   const auto timeline = options.input.read();
+  resolve_replicas(options.filter.replicas, timeline.member_names());
   for (const auto& file : timeline.files())
     fmt::print("{}: {} {}{}\n", file.path, file.mode, file.scenario.empty() ? file.replica : file.scenario,
                file.command.empty() ? "" : fmt::format(", seed {}, replay: {}", file.seed, file.command));
   print_member_names(timeline);
-  printer out(options, timeline.start_time());
+  printer out(options, timeline.start_time(), namer_of_nodes(timeline));
   bool any_matched = false;
   for (const auto& record : timeline.records())
     any_matched = out.print(record) || any_matched;
@@ -155,20 +187,14 @@ exit_status show(const show_options& options) {
   return any_matched ? success : not_found;
 }
 
-/// Ids must be uppercase, as they are in traces.
-std::string check_id(const std::string& text) {
-  const auto id = parse_replica_id(text);
-  return id && to_string(*id) == text ? "" : "must be four hexadecimal digits, such as 0001 or C000";
-}
-
 } // namespace
 
 void add_show(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<show_options>();
   auto* command = app.add_subcommand("show", "Print a trace, one line per event");
   options->input.add_options(*command);
-  command->add_option("--replica", options->filter.replicas, "Filter by replica or client id, such as 0001")
-      ->check(CLI::Validator(check_id, "", "id"));
+  command->add_option("--replica", options->filter.replicas,
+                      "Filter by a member's name, or by a replica's or client's id, such as 0001");
   command
       ->add_option("--actor", options->filter.actors,
                    "Filter by actor: network, peer_network, router, raft, log_store or net")

@@ -2,7 +2,8 @@
 
 #include "actors/json/writer.hpp"
 #include "app/trace/command.hpp"
-#include "app/trace/latency.hpp"
+#include "protocol/quote.hpp"
+#include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/observed_run.hpp"
 
 #include <CLI/CLI.hpp>
@@ -50,7 +51,8 @@ struct trace_stats {
   std::map<std::string, std::map<std::string, std::size_t>> links; ///< by link, then by type and outcome
   std::map<std::string, distribution> stages;                      ///< latency by stage
   distribution total;
-  std::map<std::string, std::uint64_t> depths; ///< maximum mailbox depth by actor
+  std::tuple<std::int64_t, std::string, trace::delay> slowest; ///< its time, its MID, and its longest delay
+  std::map<std::string, std::uint64_t> depths;                 ///< maximum mailbox depth by actor
   std::vector<leader_period> leader_periods;
   std::int64_t start_time = 0; ///< start of the run, in ns
   std::size_t elections = 0;   ///< number of terms with a candidate
@@ -86,6 +88,7 @@ void track_leadership(trace_stats& stats, const trace::trace_record& record,
 /// Adds to each period why its leader began to campaign, and why it has stopped leading.
 void add_reasons(std::vector<leader_period>& periods, const trace::timeline& timeline) {
   std::map<std::string, std::string> campaigns; // by replica: the reason for the first of its attempts
+  const auto namer = namer_of_nodes(timeline);
   const auto end_period = [&](const trace::trace_record& record, const std::string& reason) {
     for (auto& period : periods)
       if (period.leader == record.replica && period.to == record.begin && period.ended_because.empty())
@@ -102,7 +105,8 @@ void add_reasons(std::vector<leader_period>& periods, const trace::timeline& tim
         campaigns.erase(record.replica);
       if (!trace::changes_leadership(made.what))
         continue;
-      auto reason = trace::describe_reason(made, parse_replica_id(record.replica).value_or(no_replica));
+      auto reason =
+          trace::describe_reason(made, parse_replica_id(record.replica).value_or(no_replica), namer);
       if (made.what == raft::act::steps_down) {
         end_period(record, reason);
       } else if (made.what != raft::act::becomes_leader) {
@@ -159,12 +163,16 @@ trace_stats compute_stats(const trace::timeline& timeline) {
   add_reasons(stats.leader_periods, timeline);
   if (stats.messages.empty())
     add_observations(stats, trace::observed_run(timeline));
-  for (const auto& completed : completed_requests(timeline)) {
-    stats.total.samples.push_back(completed.reply->begin - completed.request->begin);
+  const trace::delay_finder finder(timeline);
+  for (const auto& request : trace::answered_requests(timeline)) {
+    const auto total = request.ended_at() - request.began_at();
+    stats.total.samples.push_back(total);
+    const auto delays = finder.explain(request);
+    if (!delays.empty() && total > std::get<0>(stats.slowest))
+      stats.slowest = {total, request.mid, delays.front()};
     std::map<std::string, std::int64_t> spent; // summed over all replicas
-    for (const auto& [location, ns] :
-         time_by_stage(timeline.path_to(*completed.reply), completed.request->begin))
-      spent[location.substr(0, location.find(" of "))] += ns;
+    for (const auto& part : delays)
+      spent[part.stage] += part.ns;
     for (const auto& [stage, ns] : spent)
       stats.stages[stage].samples.push_back(ns);
   }
@@ -175,26 +183,26 @@ trace_stats compute_stats(const trace::timeline& timeline) {
 }
 
 void print_distribution(const std::string& name, distribution& latency) {
-  fmt::print("  {:<12} {:>8} {:>12} {:>12} {:>12}\n", name, latency.samples.size(),
+  fmt::print("  {:<14} {:>8} {:>12} {:>12} {:>12}\n", name, latency.samples.size(),
              format_duration(latency.percentile(50)), format_duration(latency.percentile(99)),
              format_duration(latency.percentile(100)));
 }
 
-void print_text(trace_stats& stats) {
-  if (!stats.messages.empty())
-    fmt::print("messages handled by actors:\n");
-  for (const auto& [type, count] : stats.messages)
-    fmt::print("  {:<20} {:>8}\n", type, count);
+void print_text(trace_stats& stats, const trace::replica_namer& namer) {
   if (!stats.total.samples.empty()) {
-    fmt::print("latency of answered requests:\n  {:<12} {:>8} {:>12} {:>12} {:>12}\n", "stage", "requests",
+    fmt::print("latency of answered requests:\n  {:<14} {:>8} {:>12} {:>12} {:>12}\n", "stage", "requests",
                "p50", "p99", "max");
     for (auto& [name, latency] : stats.stages)
       print_distribution(name, latency);
     print_distribution("all", stats.total);
+    if (const auto& [total, mid, longest] = stats.slowest; total > 0)
+      fmt::print("  the slowest was {}, with {} for this: {}\n", printable(mid), format_duration(longest.ns),
+                 longest.text);
   }
   fmt::print("elections: {}\n", stats.elections);
   for (const auto& period : stats.leader_periods) {
-    fmt::print("  term {:<4} {} is leader from {} {}\n", period.term, period.leader,
+    const auto id = parse_replica_id(period.leader);
+    fmt::print("  term {:<4} {} is leader from {} {}\n", period.term, id ? namer(*id) : period.leader,
                format_seconds(period.from - stats.start_time),
                period.to == 0 ? "to the end"
                               : fmt::format("to {}", format_seconds(period.to - stats.start_time)));
@@ -205,6 +213,10 @@ void print_text(trace_stats& stats) {
     if (!period.ended_because.empty())
       fmt::print("            that ended because {}\n", period.ended_because);
   }
+  if (!stats.messages.empty())
+    fmt::print("messages handled by actors:\n");
+  for (const auto& [type, count] : stats.messages)
+    fmt::print("  {:<20} {:>8}\n", type, count);
   if (!stats.depths.empty())
     fmt::print("maximum mailbox depth:\n");
   for (const auto& [actor, count] : stats.depths)
@@ -267,7 +279,7 @@ void add_stats(CLI::App& app, exit_status& status) {
       print_member_names(timeline);
     if (const auto missing = trace::missing_members(timeline.files()); !missing.empty())
       fmt::print(stderr, "troupe-trace: there is no file of {}, so a leader may be missing\n", missing);
-    options->json ? print_json(stats) : print_text(stats);
+    options->json ? print_json(stats) : print_text(stats, namer_of_nodes(timeline));
     status = success;
   });
 }

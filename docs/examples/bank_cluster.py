@@ -7,10 +7,16 @@
   NAME members                     the members with their roles
   NAME compare                     whether their states agree
   NAME remove NAME                 removes a member
+  NAME progress                    its term, whom it reaches, and how far each member has applied the log
+  NAME transfer [NAME]             makes that member the leader, or any fit one
+  NAME backup FILE                 writes a backup
+  NAME trace FILE                  saves its latest trace, for troupe-trace
   status                           what each node says about itself
   kill NAME, kill leader, kill all ends processes with SIGKILL
   start NAME, start all            starts them again on their directories
-  wipe NAME                        kills one, and deletes its directory
+  restart NAME                     destroys a node, and starts it again
+  wipe NAME, wipe all              kills them, and deletes their directories
+  restore NAME SOURCE              starts one on an empty directory, from a backup or an old node's directory
   quit
 """
 
@@ -57,15 +63,26 @@ class Cluster:
             time.sleep(0.02)
         return None
 
-    def start(self, names):
+    def launch(self, name, **variables):
         members = ",".join(f"{name}={address}" for name, address in ADDRESSES.items())
+        with open(self.log(name), "a") as log:
+            self.processes[name] = subprocess.Popen([self.program, name, self.directory / name, members], env=os.environ | variables,
+                                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+        if has_failed := self.ask(name, "status").startswith(("has exited", "is down")):
+            self.processes[name].wait()
+            print(f"{name}: has exited: {self.log(name).read_text().splitlines()[-1]}")
+        return not has_failed
+
+    def start(self, names):
         for name in set(names) - set(self.running()):
-            with open(self.log(name), "a") as log:
-                self.processes[name] = subprocess.Popen([self.program, name, self.directory / name, members],
-                                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
-            if (answer := self.ask(name, "status")).startswith(("has exited", "is down")):
-                print(f"{name}: {answer}")
+            self.launch(name)
         self.print_leader()
+
+    def restore(self, name, source):
+        if self.running():
+            print("the old cluster must be stopped first: kill all")
+        elif self.launch(name, BANK_RESTORE=source):
+            print(f"restored {name}")
 
     def kill(self, names):
         for name in set(names) & set(self.running()):
@@ -85,9 +102,15 @@ class Cluster:
             self.kill([leader]) if leader else self.print_leader()
         elif verb in ("kill", "start") and len(words) == 1 and words[0] in names:
             (self.kill if verb == "kill" else self.start)(names[words[0]])
-        elif verb == "wipe" and len(words) == 1 and words[0] in ADDRESSES:
-            self.kill(words)
-            shutil.rmtree(self.directory / words[0], ignore_errors=True)
+        elif verb == "wipe" and len(words) == 1 and words[0] in names:
+            self.kill(names[words[0]])
+            for name in names[words[0]]:
+                shutil.rmtree(self.directory / name, ignore_errors=True)
+        elif verb == "restart" and len(words) == 1 and words[0] in self.running():
+            self.processes[words[0]].communicate()
+            self.start(words)
+        elif verb == "restore" and len(words) == 2 and words[0] in ADDRESSES:
+            self.restore(*words)
         elif verb == "status":
             for name in ADDRESSES:
                 print(f"{name}: {self.ask(name, 'status')}")

@@ -1,6 +1,8 @@
 // Runs one node of the bank, and executes the commands that it reads from standard input:
 //
 //   bank_node NAME DIRECTORY a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103 [CERTIFICATES]
+//
+// If the variable BANK_RESTORE names a backup, or the directory of an old node, it first restores that.
 
 #include "bank.hpp"
 
@@ -26,6 +28,28 @@ std::string list_members(const troupe::node& node) {
   return text;
 }
 
+std::string describe_progress(const troupe::node& node) {
+  const auto status = node.status();
+  auto text = "term " + std::to_string(status.term) + ", committed " + std::to_string(status.commit_index);
+  for (const auto& [name, member] : status.members)
+    text +=
+        "; " + name +
+        (member.is_reachable ? " has applied " + std::to_string(member.applied_index) : " is unreachable");
+  return text;
+}
+
+std::string save_trace(troupe::node& node, const std::string& file) try {
+  node.save_trace(file);
+  return "saved " + file;
+} catch (const std::runtime_error& error) {
+  return error.what();
+}
+
+std::string describe(const troupe::reply& result) {
+  return result.outcome == troupe::outcome::ok ? result.value
+                                               : std::string(to_string(result.outcome)) + ": " + result.value;
+}
+
 std::string compare_states(troupe::node& node) {
   const auto result = node.compare_states().get();
   std::string text = result.all_agree() ? "all members agree" : result.problem;
@@ -37,34 +61,51 @@ std::string compare_states(troupe::node& node) {
 }
 
 std::string execute(troupe::node& node, const std::string& line) {
-  if (line == "members")
+  std::istringstream in(line);
+  const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
+  const auto verb = words.empty() ? "" : words[0], argument = words.size() > 1 ? words[1] : "";
+  if (verb == "members")
     return list_members(node);
-  if (line == "compare")
+  if (verb == "progress")
+    return describe_progress(node);
+  if (verb == "compare")
     return compare_states(node);
-  if (line.starts_with("remove "))
-    return node.remove_member(line.substr(line.find(' ') + 1)).get().value;
-  if (line == "status") {
+  if (verb == "remove")
+    return describe(node.remove_member(argument).get());
+  if (verb == "transfer")
+    return describe(node.transfer_leadership(argument).get());
+  if (verb == "backup")
+    return describe(node.backup(argument).get());
+  if (verb == "trace")
+    return save_trace(node, argument);
+  if (verb == "status") {
     const auto status = node.status();
     return status.problem.empty() ? "ready, and the leader is " + status.leader : status.problem;
   }
-  std::istringstream in(line);
-  const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
-  const auto result =
-      node.submit(troupe::command(std::vector<std::string_view>(words.begin(), words.end()))).get();
-  return result.outcome == troupe::outcome::ok ? result.value
-                                               : std::string(to_string(result.outcome)) + ": " + result.value;
+  return describe(
+      node.submit(troupe::command(std::vector<std::string_view>(words.begin(), words.end()))).get());
+}
+
+void restore(const troupe::node_options& options, const std::filesystem::path& source) {
+  const auto load = std::filesystem::is_directory(source) ? troupe::load_directory : troupe::load_backup;
+  troupe::restore(options, load(source, options.application, options.make_state));
 }
 
 int main(int argc, char** argv) try {
   if (argc != 4 && argc != 5)
     throw std::invalid_argument("usage: bank_node NAME DIRECTORY NAME=HOST:PORT,... [CERTIFICATES]");
-  troupe::node node({.application = "bank",
-                     .make_state = [] { return std::make_unique<bank>(); },
-                     .name = argv[1],
-                     .initial_cluster = parse_members(argv[3]),
-                     .data = argv[2],
-                     .peer_certs = argc == 5 ? argv[4] : "",
-                     .on_log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; }});
+  const troupe::node_options options{
+      .application = "bank",
+      .make_state = [] { return std::make_unique<bank>(); },
+      .name = argv[1],
+      .initial_cluster = parse_members(argv[3]),
+      .data = argv[2],
+      .peer_certs = argc == 5 ? argv[4] : "",
+      .trace_buffer_bytes = 16 << 20,
+      .on_log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; }};
+  if (const char* const source = std::getenv("BANK_RESTORE"))
+    restore(options, source);
+  troupe::node node(options);
   for (std::string line; std::getline(std::cin, line);)
     std::cout << execute(node, line) << '\n' << std::flush;
 } catch (const std::exception& error) {

@@ -66,6 +66,8 @@ class core {
   log_index commit_index() const { return commit_; }
   /// The highest index that is durable on this replica.
   log_index stored_index() const { return stored_; }
+  /// The latest time in the log or a snapshot.
+  wall_time last_timestamp() const { return last_timestamp_; }
   const raft::configuration& active_configuration() const { return configurations_.back().second; }
   /// How many voters of the active configuration make a majority.
   std::size_t quorum() const;
@@ -151,6 +153,7 @@ class core {
   void handle(connection_closed& in);
   void handle(link_progress& in);
   void handle(apply_progress& in);
+  void handle(leader_fitness& in);
   void yield_to_pre_candidate(replica_id from, const pre_vote_request& request);
 
   // follower.cpp
@@ -258,6 +261,9 @@ class core {
   instant promised_until_;
   /// The leader's connection has closed, and no leader has made contact since. Suspends leader stickiness.
   bool is_leader_lost_ = false;
+  /// While the leader is lost: an election timeout after its last bytes arrived, even of an unfinished
+  /// message.
+  instant yields_until_;
   message_id latest_leader_message_; ///< detects duplicated and reordered messages
 
   // Valid only during step().

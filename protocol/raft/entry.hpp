@@ -62,7 +62,7 @@ class entry_source {
  public:
   virtual ~entry_source() = default;
   /// Returns some consecutive entries, starting at `first`. Precondition: that entry is committed, durable
-  /// and not compacted.
+  /// and not compacted. Returns none if they cannot be read at the moment, and the caller should ask later.
   /// @throws std::runtime_error if the storage is unreadable or corrupt
   virtual std::vector<entry_ptr> read_entries(log_index first) const = 0;
 };

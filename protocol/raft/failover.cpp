@@ -18,6 +18,7 @@ void core::handle(connection_closed& in) {
   if (!is_enabled || role() != role_kind::follower || known_leader() != in.peer)
     return;
   is_leader_lost_ = true;
+  yields_until_ = std::max(sticks_until_, std::get<follower>(role_).receiving_until);
   const auto delay = advisor_.campaign_delay_after_close(situation_now());
   if (!delay || !may_campaign())
     return;
@@ -29,7 +30,7 @@ void core::handle(connection_closed& in) {
 /// Called when this replica grants a pre-vote. It withdraws only just after the leader was lost, or a peer
 /// that can send but not receive could postpone the election forever.
 void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& request) {
-  if (!is_leader_lost_ || now_ >= sticks_until_ || role() == role_kind::candidate ||
+  if (!is_leader_lost_ || now_ >= yields_until_ || role() == role_kind::candidate ||
       !advisor_.should_yield(situation_now(), from, request))
     return;
   if (role() == role_kind::pre_candidate) {
@@ -54,6 +55,8 @@ void core::handle(link_progress& in) {
   state->receiving_until = now_ + options_.election_timeout_min;
   restart_election_timer();
 }
+
+void core::handle(leader_fitness& in) { advisor_.on_fitness(std::move(in)); }
 
 void core::handle(apply_progress& in) {
   advisor_.on_report(in, commit_, now_);

@@ -11,9 +11,9 @@ namespace {
 
 std::string describe(const core& node) {
   static constexpr const char* names[] = {"follower", "pre-candidate", "candidate", "leader"};
-  return fmt::format("{} ({}, term {}, log {}..{} of term {}, commit {})", to_string(node.self()),
-                     names[static_cast<int>(node.role())], node.term().value, node.log().first_index().value,
-                     node.log().last_index().value, node.log().last_term().value, node.commit_index().value);
+  return fmt::format("{} ({}, term {}, last entry {} of term {}, commit {})", to_string(node.self()),
+                     names[static_cast<int>(node.role())], node.term().value, node.log().last_index().value,
+                     node.log().last_term().value, node.commit_index().value);
 }
 
 } // namespace

@@ -240,6 +240,7 @@ void core::send_append(progress& peer) {
       peer.next = peer.first_unacked_index();
     ++peer.retries;
   }
+  peer.is_next_unreadable = false;
   if (peer.state == progress_state::snapshot || peer.next <= log_.base_index())
     return send_snapshot(peer);
   require(peer.next <= log_.last_index() + 1, "next index {} is beyond the log", peer.next.value);
@@ -250,8 +251,10 @@ void core::send_append(progress& peer) {
                          .commit = commit_,
                          .entries = {}};
   log::entry_batch batch;
-  if (!peer.is_paused(log_, options_) || now_ >= peer.next_transfer_at(options_))
+  if (!peer.is_paused(log_, options_) || now_ >= peer.next_transfer_at(options_)) {
     batch = log_.slice(peer.next, options_.max_append_bytes);
+    peer.is_next_unreadable = batch.entries.empty() && peer.next <= log_.last_index();
+  }
   peer.next = peer.next + batch.entries.size();
   message.entries = std::move(batch.entries);
   if (peer.next <= log_.last_index())

@@ -33,7 +33,8 @@ leadership_advisor::leadership_advisor(const options& opts, instant now)
 
 void leadership_advisor::on_report(const apply_progress& report, log_index commit, instant now) {
   stalls_.on_report(report, commit, now);
-  fitness_ = report.fitness;
+  if (report.fitness)
+    on_fitness(*report.fitness);
 }
 
 void leadership_advisor::on_elected(bool is_transfer, instant now) {
@@ -189,7 +190,7 @@ bool leadership_advisor::approve_successor(const situation& leader, replica_id s
   if (std::ranges::count(fitness_.successors, successor) == 0 ||
       std::ranges::find(leader.leading->followers, successor, &progress::id)->match < leader.commit)
     return false;
-  constexpr int timeouts_between_attempts = 10; // each attempt holds up the writes
+  const int timeouts_between_attempts = fitness_.are_successors_ahead ? 1 : 10; // each holds up the writes
   next_handover_at_ = leader.now + timeouts_between_attempts * response_timeout();
   return true;
 }

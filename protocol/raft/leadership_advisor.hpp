@@ -42,6 +42,7 @@ class leadership_advisor {
 
   /// The state machine has given a sign of life, while the core's commit index is `commit`.
   void on_report(const apply_progress& report, log_index commit, instant now);
+  void on_fitness(leader_fitness fitness) { fitness_ = std::move(fitness); }
   /// A write has become durable `latency` after it was issued.
   void on_stored(duration latency, instant now) { backoff_.on_stored(latency, now); }
   /// This replica has voted in a new term, for itself or for a peer.

@@ -111,7 +111,8 @@ log::entry_batch log::slice_evicted(log_index first, std::size_t max_bytes) cons
   entry_batch batch;
   for (auto next = first; next < first_cached_index();) {
     auto stored = storage_->read_entries(next);
-    require(!stored.empty(), "entry {} is not in storage", next.value);
+    if (stored.empty())
+      break;
     for (auto& entry : stored) {
       if (next == first_cached_index()) // later ones may have been overwritten
         break;

@@ -58,7 +58,8 @@ class log {
     std::size_t bytes = 0; ///< total encoded size
   };
   /// Consecutive entries from `first` that fit in `max_bytes`, but at least one if any exists. Reads evicted
-  /// entries from storage, and propagates its exceptions. Precondition: first >= first_index().
+  /// entries from storage, and propagates its exceptions. If the storage cannot read now, the result may be
+  /// empty. Precondition: first >= first_index().
   entry_batch slice(log_index first, std::size_t max_bytes) const;
   /// Appends the entries from `first` to `last` inclusive to `to`. Precondition: all are cached.
   void copy(log_index first, log_index last, std::vector<entry_ptr>& to) const;

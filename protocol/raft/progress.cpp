@@ -87,14 +87,14 @@ bool progress::window_is_full(const options& opts) const {
 /// the pace of next_transfer_at().
 bool progress::is_paused(const log& entries, const options& opts) const {
   const bool is_next_evicted = next > entries.base_index() && next < entries.first_cached_index();
-  return state == progress_state::snapshot || window_is_full(opts) ||
+  return state == progress_state::snapshot || window_is_full(opts) || is_next_unreadable ||
          (is_next_evicted && inflight_bytes >= opts.max_append_bytes);
 }
 
 instant progress::next_transfer_at(const options& opts) const {
   if (state != progress_state::snapshot) {
     const bool can_send = opts.reliable_transport && next <= catch_up_to && window.has_room(inflight_bytes) &&
-                          !window_is_full(opts);
+                          !window_is_full(opts) && !is_next_unreadable;
     return can_send ? window.next_send_at() : never;
   }
   // The offsets count, because heartbeats push the chunks for a stalled follower out of `inflights`.

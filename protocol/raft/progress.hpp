@@ -83,6 +83,8 @@ struct progress {
 
   /// The leader's last index at the time an append could not carry all entries.
   log_index catch_up_to;
+  /// The storage could not read entry `next` for the last append. The next heartbeat tries again.
+  bool is_next_unreadable = false;
 
   outgoing_snapshot in_transit; ///< empty unless the state is `snapshot`
   transfer_window window;       ///< for the snapshot, and for the entries up to `catch_up_to`

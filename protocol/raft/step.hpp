@@ -178,25 +178,27 @@ struct leader_fitness {
   bool must_hand_over = false;
   std::vector<replica_id> successors = {}; ///< the other replicas that are fit
   replica_id preferred = no_replica;       ///< the first choice among those
+  /// They have got further than this replica, so handovers cannot go in circles, and may be repeated soon.
+  bool are_successors_ahead = false;
   bool operator==(const leader_fitness&) const = default;
-  TROUPE_FIELDS("leader_fitness", is_unfit, must_hand_over, successors, preferred);
+  TROUPE_FIELDS("leader_fitness", is_unfit, must_hand_over, successors, preferred, are_successors_ahead);
 };
 
 /// A sign of life from the state machine. With options::stall_margin, it must arrive several times per
-/// margin, and whenever `max_pause` or `fitness` changes.
+/// margin, and whenever `max_pause` changes.
 struct apply_progress {
   log_index applied;
   duration max_pause{0}; ///< how long one request may keep the state machine busy, such as the script timeout
   /// The replicas that are known to understand `confirm_request`; sorted. While a voter is missing, ReadIndex
   /// rounds use appends, whose responses wait for the followers' disks.
   std::vector<replica_id> confirming = {};
-  leader_fitness fitness = {};
+  std::optional<leader_fitness> fitness = {}; ///< saves a step; it is an input of its own too
   TROUPE_FIELDS("apply_progress", applied, max_pause, confirming, fitness);
 };
 
-using input =
-    std::variant<received, propose, advance_time, read_index, stored, deadline_passed, transfer_leadership,
-                 reconfigure, compact, connection_closed, apply_progress, renew_lease, link_progress>;
+using input = std::variant<received, propose, advance_time, read_index, stored, deadline_passed,
+                           transfer_leadership, reconfigure, compact, connection_closed, apply_progress,
+                           renew_lease, link_progress, leader_fitness>;
 
 // ---- effects
 

@@ -2,6 +2,7 @@
 include(doctest)
 
 add_custom_target(units)
+set(troupe_units_target units) # the server has its own
 set(troupe_skip_status 77) # see test/support/skip.hpp
 
 # Appends to the list `result` those of Troupe's static libraries that the target links, directly or not.
@@ -33,7 +34,7 @@ endfunction()
 # Adds a test program; troupe_test_sources adds its sources. Each test case is registered with CTest separately.
 # RUNS: programs that the tests start. The path of troupe-sim is in the macro TROUPE_SIM, and so on. Such tests also
 # get this folder in TROUPE_TEST_DIR.
-# UNIT: the tests are part of `scripts/test units`.
+# UNIT: the tests are part of `scripts/test units`, or of `server/scripts/test units`.
 # IO_BOUND: the tests mostly wait for child processes, so they use one CTest slot instead of two. scripts/test provides
 # two slots per core. scripts/stress repeats these tests.
 function(troupe_test name)
@@ -56,7 +57,7 @@ function(troupe_test name)
   endif()
   if(arg_UNIT)
     list(APPEND properties LABELS unit)
-    add_dependencies(units ${name})
+    add_dependencies(${troupe_units_target} ${name})
   endif()
   list(APPEND properties SKIP_RETURN_CODE ${troupe_skip_status})
   if(TROUPE_SANITIZE MATCHES "thread")

@@ -23,7 +23,6 @@ add_executable(troupe-server
   main.cpp
   serve.cpp
   waiting_node.cpp
-  monitoring/directory_check.cpp
   monitoring/health_monitor.cpp
   monitoring/recording.cpp
   monitoring/restart_check.cpp

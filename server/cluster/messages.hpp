@@ -2,6 +2,7 @@
 // Messages between nodes other than Raft's own. Any node serves clients: a follower forwards writes to the
 // leader, and requests a read index for reads.
 
+#include "protocol/cluster/clock_messages.hpp"
 #include "protocol/fields.hpp"
 #include "protocol/raft/entry_data.hpp"
 #include "protocol/types.hpp"
@@ -95,20 +96,6 @@ struct kill_response {
   std::uint64_t id = 0;
   kill_result result = kill_result::not_busy;
   TROUPE_CODED_FIELDS("kill_response", 9, id, result);
-};
-
-/// Asks a peer to read its clocks.
-struct clock_request {
-  instant sent; ///< on the sender's monotonic clock
-  TROUPE_CODED_FIELDS("clock_request", 10, sent);
-};
-
-struct clock_response {
-  instant sent; ///< copied from the request
-  wall_time wall_clock;
-  std::int64_t log_time_us = 0; ///< 0: the node has seen no timestamp yet
-  bool is_synchronized = false; ///< false: `log_time_us` may not include downtime yet
-  TROUPE_CODED_FIELDS("clock_response", 11, sent, wall_clock, log_time_us, is_synchronized);
 };
 
 /// Asks a member for a `progress_report` now, and whenever it has applied more, for the next `lifetime`.

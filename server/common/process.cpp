@@ -1,6 +1,5 @@
 #include "server/common/process.hpp"
 
-#include <openssl/crypto.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -29,8 +28,6 @@ void configure_allocator() {
 void prepare_process() {
   ::umask(077);                  // files contain client data or private keys
   std::signal(SIGPIPE, SIG_IGN); // a disconnected client must not kill the process
-  // A detached thread may still use OpenSSL when the process exits.
-  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   // The kernel does not apply default signal actions to PID 1, the main process of a container.
   if (::getpid() == 1)
     on_termination([](int number) { ::_exit(128 + number); });

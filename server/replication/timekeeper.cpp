@@ -2,19 +2,10 @@
 
 #include <fmt/format.h>
 
-#include <cmath>
-
 namespace troupe::replication {
 
-namespace {
-
+using cluster::describe_skew;
 using std::chrono::milliseconds;
-
-std::string describe_skew(milliseconds skew) {
-  return fmt::format("{:.1f} s {}", std::abs(in_seconds(skew)), skew.count() > 0 ? "ahead of" : "behind");
-}
-
-} // namespace
 
 cluster_clock::context timekeeper::read_clocks() const {
   return {context_.read_clock(), context_.host.wall_clock(), context_.applied.cluster.unix_offset(),

@@ -2,12 +2,14 @@
 // Drives the cluster clock (server/docs/design/keyspace.md), and decides when the log needs an entry so that
 // a key can expire.
 
-#include "server/replication/cluster_clock.hpp"
+#include "protocol/cluster/cluster_clock.hpp"
 #include "server/replication/proposer.hpp"
 
 #include <set>
 
 namespace troupe::replication {
+
+using cluster::cluster_clock;
 
 class timekeeper {
  public:

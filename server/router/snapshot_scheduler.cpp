@@ -216,9 +216,8 @@ bool snapshot_scheduler::has_shrunk_since(const attempt& earlier) const {
 }
 
 bool snapshot_scheduler::would_free_space() const {
-  constexpr duration retry_interval = std::chrono::seconds(10);
   if (failed_)
-    return has_shrunk_since(*failed_) || context_.now() >= failed_->time + retry_interval ||
+    return has_shrunk_since(*failed_) || context_.now() >= failed_->time + actors::snapshot_retry_interval ||
            disk_.local_available() - std::min(disk_.local_available(), failed_->available) >
                disk_.segment_bytes();
   const auto& stored = state_.snapshots().last_snapshot();
@@ -238,7 +237,7 @@ bool snapshot_scheduler::would_help_full_peer() const {
 /// The time for applying entries after which a snapshot is due. A replay takes up to about three times as
 /// long, because the node waits for its turn, and applies entries while it writes the snapshot.
 duration snapshot_scheduler::max_replay_time() const {
-  return std::max<duration>(std::chrono::seconds(4), last_.work_time);
+  return std::max(actors::min_replay_time, last_.work_time);
 }
 
 bool snapshot_scheduler::has_turn() {

@@ -1,5 +1,7 @@
 # The server's tests. This folder mirrors the layout of server/.
-set_directory_properties(PROPERTIES LABELS server) # for scripts/test --without-server
+set_directory_properties(PROPERTIES LABELS server) # selects the tests of server/scripts/test
+add_custom_target(server_units)
+set(troupe_units_target server_units)
 
 # The keyspace, scripts, the cluster's protocols and the network. The Redis protocol layer has a fixture in place of
 # sockets and the cluster.

@@ -37,7 +37,7 @@ struct echo_machine : small_state_machine<echo_machine> {
 
 /// Three replicas that pass their messages directly, and whose `host.fatal` returns.
 struct application {
-  struct member : peer_link, client_port {
+  struct member : replica_transport {
     void send(replica_id to, peer_message message) override {
       owner->all_started.wait();
       if (is_link_broken)
@@ -76,7 +76,7 @@ struct application {
     return {
         .self = node.id,
         .members = {.voters = {{0}, {1}, {2}}, .learners = {}},
-        .transports = {node, node},
+        .transport = node,
         .disk = &node.disk,
         .host = {.fatal = [this](const std::string& reason) { update([&] { errors.push_back(reason); }); }},
         .raft = {.election_timeout_min = 100ms,

@@ -206,4 +206,11 @@ TEST_CASE("log store: a snapshot that does not fit gets one warning, and a respo
   CHECK(env.stop_reasons.empty());
 }
 
+TEST_CASE("log store: a write out of order, or the end of a sync that has not begun, stops the replica") {
+  log_store_fixture env;
+  SUBCASE("a write") { env.tell(env.handles().log_store, actors::write{0, {}}); }
+  SUBCASE("a sync") { env.tell(env.handles().log_store, sync_done{}); }
+  CHECK(env.stop_reasons.size() == 1);
+}
+
 } // namespace troupe::test::log_store_test

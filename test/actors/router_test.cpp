@@ -57,12 +57,7 @@ TEST_CASE("router: requests beyond max_parked fail, and the others stay parked")
 }
 
 TEST_CASE("router: enforces max_parked_bytes") {
-  const auto bytes = std::string("00F1"
-                                 "1"
-                                 "SET"
-                                 "k"
-                                 "v")
-                         .size();
+  const auto bytes = encode_request(make_put("1")).size();
   router_fixture fixture({.max_parked_bytes = 2 * bytes});
   for (int round = 0; round < 2; ++round) {
     for (const auto* mid : {"1", "2", "3"})
@@ -473,6 +468,24 @@ TEST_CASE("router: a batch of requests reaches Raft as a batch") {
   CHECK(proposals[0] == encode_request(make_put("1")));
   CHECK(proposals[1] == encode_request(make_put("3")));
   CHECK(fixture.take_one<read_requests>().ids.size() == 2);
+}
+
+TEST_CASE("router: an answer of Raft to nothing that it has asked stops the replica") {
+  router_fixture fixture;
+  std::string expected;
+  SUBCASE("an outcome") {
+    fixture.accept_proposal(1, 1);
+    expected = "router: Raft has reported the outcome of a write that was not proposed";
+  }
+  SUBCASE("a read") {
+    fixture.confirm_read(7);
+    expected = "router: Raft has answered the read 7, which does not await confirmation";
+  }
+  SUBCASE("an entry that it has applied") {
+    fixture.commit({no_op(1, 1), no_op(1, 1)});
+    expected = "router: entry 1 is committed after entry 1";
+  }
+  CHECK(fixture.stop_reasons == std::vector{expected});
 }
 
 } // namespace troupe::test::router_test

@@ -178,6 +178,17 @@ TEST_CASE("one type of reply is also recognized if a leader campaigns just after
   const auto result = check_innocent("one-reply-type+blocking");
   CHECK_MESSAGE(result.report["recognized"].GetBool(), result.out);
 }
+TEST_CASE("a vote that carries the length of a log is recognized") {
+  const auto result = check_innocent("votes-with-length");
+  CHECK_MESSAGE(result.report["recognized"].GetBool(), result.out);
+}
+TEST_CASE("a storm of messages is reported, and cut short") {
+  const temp_directory dir;
+  const auto result =
+      diagnose(dir, link_replica(dir, "variant.py", "answers-each-reply"), {"--only", "survey"});
+  CHECK_MESSAGE((result.out + result.err).find("the replicas flood each other") != std::string::npos,
+                result.out, result.err);
+}
 TEST_CASE("diagnose accepts messages that have every field") { check_innocent("all-fields+cuts-on-refusal"); }
 TEST_CASE("a snapshot that looks like an append also brings the values that were overwritten") {
   const temp_directory dir;
@@ -431,7 +442,7 @@ TEST_CASE("the help has an example, plain placeholders, and only this program's 
     const auto help = simulator(dir, {command, "--help"}).finish().out;
     CHECK(contains(help, std::string("Example: troupe-sim ") + command));
     CHECK_FALSE(contains(help, "UINT"));
-    CHECK_FALSE(contains(help, "clock-jump"));
+    CHECK_FALSE(contains(help, "slow-fsync")); // only the server has it
   }
 }
 

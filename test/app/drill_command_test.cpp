@@ -46,8 +46,8 @@ TEST_CASE("a drill or a unit test of the core expects each act of a decision, an
     }
   std::ranges::replace_if(
       checks, [](unsigned char letter) { return std::isalpha(letter) == 0 && letter != '_'; }, ' ');
-  for (const auto* const names : {&trace::act_names(), &trace::reason_names()})
-    for (const auto name : *names)
+  for (const auto& names : {trace::act_names(), trace::reason_names()})
+    for (const auto name : names)
       CHECK_MESSAGE(contains(checks, ' ' + std::string(name) + ' '), name);
 }
 

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 using namespace troupe;
 
 /// A replica with its storage, and its links to the other replicas and to its gateway.
-struct member : peer_link, client_port {
+struct member : replica_transport {
   void send(replica_id to, peer_message message) override {
     all_started->wait();
     for (auto& peer : group)
@@ -86,7 +86,7 @@ int main() {
     next.gateway = system.spawn(gateway, &next);
     next.replica.emplace(system, actors::replica_setup{.self = next.id,
                                                        .members = {.voters = {{0}, {1}, {2}}, .learners = {}},
-                                                       .transports = {next, next},
+                                                       .transport = next,
                                                        .disk = &next.disk,
                                                        .raft = {.seed = id}});
   }

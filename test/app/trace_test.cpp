@@ -63,7 +63,10 @@ TEST_CASE("trace: check, show, explain, stats and diff work on a virtual run") {
   CHECK(run_process(dir, {TROUPE_TRACE, "show", "--key", "no-such-key", "a.jsonl"}).status == 1);
 
   const auto mid = member(line_with(text, "\"type\":\"client_ok\""), "MID");
-  const auto explained = run_process(dir, {TROUPE_TRACE, "explain", mid, "a.jsonl"});
+  const auto explained = run_process(dir, {TROUPE_TRACE, "explain", "--verbose", mid, "a.jsonl"});
+  const auto answer = run_process(dir, {TROUPE_TRACE, "explain", mid, "a.jsonl"}).out;
+  CHECK((contains(answer, ", and answered after ") && contains(answer, "  the link from ") &&
+         !contains(answer, "send_reply")));
   CHECK(explained.status == 0);
   for (const auto* part :
        {"client_request", "append_request", "send_reply", "causal path to client_ok", "network"})
@@ -190,8 +193,8 @@ TEST_CASE("trace: explain shows all attempts of a request, given any of its MIDs
   const auto first = member(text.substr(redirect), "MID");
   const auto second = member(text.substr(text.find('\n', redirect)), "MID");
   REQUIRE(first != second);
-  const auto explained = run_process(dir, {TROUPE_TRACE, "explain", second, "a.jsonl"}).out;
-  CHECK(run_process(dir, {TROUPE_TRACE, "explain", first, "a.jsonl"}).out == explained);
+  const auto explained = run_process(dir, {TROUPE_TRACE, "explain", "--verbose", second, "a.jsonl"}).out;
+  CHECK(run_process(dir, {TROUPE_TRACE, "explain", "--verbose", first, "a.jsonl"}).out == explained);
   const auto both = first + ", " + second;
   std::size_t at = 0;
   for (const auto& part :
@@ -252,6 +255,9 @@ TEST_CASE("trace: truncated files are read partially, and invalid input prints a
     CHECK(std::count(rejected.err.begin(), rejected.err.end(), '\n') == 1);
     CHECK(rejected.err.size() < 200);
   }
+  const auto by_name = run_process(dir, {TROUPE_TRACE, "show", "--follow", "--replica", "a", "a.jsonl"});
+  CHECK(by_name.status == 2);
+  CHECK(by_name.err.find("--follow does not know the names of members") != std::string::npos);
 }
 
 /// The encoded size of the trace in an HTML report, or 0 if it has none.
@@ -340,7 +346,7 @@ TEST_CASE("trace: the files of real replicas merge into one timeline") {
   CHECK(filtered.find("command=[SET, " + key) != filtered.npos);
   CHECK(filtered.find("sent put") != filtered.npos); // from the first file
   const auto mid = member(line_with(file_contents(dir / "t.jsonl"), "\"type\":\"ok\""), "MID");
-  args = {TROUPE_TRACE, "explain", mid};
+  args = {TROUPE_TRACE, "explain", "--verbose", mid};
   args.insert(args.end(), files.begin(), files.end());
   const auto explained = run_process(dir, args);
   CHECK(explained.status == 0);

@@ -1,10 +1,14 @@
 """Measures three processes of troupe::node on this machine.
 
-  cpu        CPU time of all three processes for each write, with 1 and with 64 in flight. It takes turns with
-             troupe-server's INCR and with NuRaft's raft_bench, if their programs are given
+  cpu        CPU time of all three processes for each write, with 1, 16 and 64 in flight. It takes turns with
+             troupe-server's INCR, NuRaft's raft_bench and libraft, if their options are given
+  read       the time of a lone read, at the leader and at a follower
   failover   the longest wait of a follower's writes when the leader is killed
   memory     the peak memory of a counter after ten million writes
   snapshot   whether a state of 200 MB is saved, sent and loaded without an election
+  backup     the longest wait of a write during a backup of 200 MB, and during a snapshot of it
+  outage     how soon all others show a member as unreachable, after a kill and after SIGSTOP
+  buffer     the CPU time and the memory that a trace buffer of 16 MiB costs, with 64 writes in flight
 """
 
 import argparse
@@ -12,6 +16,8 @@ import contextlib
 import os
 import pathlib
 import re
+import select
+import signal
 import statistics
 import subprocess
 import sys
@@ -25,10 +31,10 @@ SECONDS = 2.5
 
 
 @contextlib.contextmanager
-def started(nodes):
+def started(nodes, **settings):
     try:
         for node in nodes:
-            node.start()
+            node.start(**settings)
         yield nodes
     finally:
         for node in nodes:
@@ -36,9 +42,9 @@ def started(nodes):
 
 
 @contextlib.contextmanager
-def tally_cluster(program, parent):
+def tally_cluster(program, parent, **settings):
     with tempfile.TemporaryDirectory(dir=parent) as work:
-        with started(make_nodes(program, {name: f"127.0.0.1:{PORT + n}" for n, name in enumerate("abc")}, work, work)) as nodes:
+        with started(make_nodes(program, {name: f"127.0.0.1:{PORT + n}" for n, name in enumerate("abc")}, work, work), **settings) as nodes:
             yield nodes
 
 
@@ -50,14 +56,18 @@ def run_writes(node, count, in_flight):
     return float(seconds), float(longest)
 
 
+def count_elections(nodes):
+    return sum(node.log.read_text().count("became leader") for node in nodes)
+
+
 def cpu_seconds(nodes):
     return sum(node.cpu_seconds() for node in nodes)
 
 
 # Each of the next three returns the microseconds of CPU time for a write, and the writes per second.
 
-def node_cpu(program, parent, in_flight):
-    with tally_cluster(program, parent) as nodes:
+def node_cpu(program, parent, in_flight, **settings):
+    with tally_cluster(program, parent, **settings) as nodes:
         leader = await_leader(nodes)
         count = int(SECONDS * 500 * in_flight / run_writes(leader, 500 * in_flight, in_flight)[0])
         before = cpu_seconds(nodes)
@@ -106,12 +116,20 @@ def nuraft_cpu(program, parent, in_flight):
                 return sample(leader + followers, count_writes)
 
 
+def build_libraft_counter(beside):
+    program = pathlib.Path(beside).with_name("libraft_counter")
+    if subprocess.run(["cc", "-O2", pathlib.Path(__file__).with_name("libraft_counter.c"), "-o", program, "-lraft", "-luv"], check=False).returncode:
+        raise Failure("cannot build the counter on libraft")
+    return program
+
+
 def cpu(options):
     subjects = [("node, tmpfs", node_cpu, options.program, "/dev/shm"), ("NuRaft, memory", nuraft_cpu, options.nuraft, "/dev/shm"),
-                ("node, disk", node_cpu, options.program, options.disk), ("troupe-server, disk", server_cpu, options.server, options.disk)]
+                ("node, disk", node_cpu, options.program, options.disk), ("troupe-server, disk", server_cpu, options.server, options.disk),
+                ("libraft, disk", node_cpu, options.libraft and build_libraft_counter(options.program), options.disk)]
     results = {}
     for _ in range(options.rounds):
-        for in_flight in (1, 64):
+        for in_flight in (1, 16, 64):
             for name, measure, program, parent in subjects:
                 if program:
                     results.setdefault((in_flight, name), []).append(measure(os.path.abspath(program), parent, in_flight))
@@ -119,6 +137,15 @@ def cpu(options):
     for (in_flight, name), rounds in results.items():
         times, rates = zip(*rounds)
         print(f"| {in_flight} | {name} | {statistics.median(times):.1f} | {min(times):.1f} to {max(times):.1f} | {statistics.median(rates):.0f} |")
+
+
+def read(options):
+    count = 5000
+    with tally_cluster(options.program, options.disk) as nodes:
+        leader = await_leader(nodes)
+        for role, node in (("the leader", leader), ("a follower", next(node for node in nodes if node is not leader))):
+            seconds = statistics.median(float(node.ask(f"run {count} 1 read").split()[1]) for _ in range(options.rounds))
+            print(f"a lone read at {role} takes {seconds / count * 1e6:.0f} us")
 
 
 def failover(options):
@@ -149,7 +176,7 @@ def snapshot(options):
     with tally_cluster(options.program, options.disk) as nodes:
         leader = await_leader(nodes)
         late, other = (node for node in nodes if node is not leader)
-        elections = lambda: sum(node.log.read_text().count("became leader") for node in nodes)
+        elections = lambda: count_elections(nodes)
         wait_for(elections, "the log of the first election")
         before = elections()
         late.kill()
@@ -167,13 +194,65 @@ def snapshot(options):
               f"{time.monotonic() - began:.1f} s, and the longest write {longest:.2f} s")
 
 
+def backup(options):
+    with tally_cluster(options.program, options.disk) as nodes:
+        leader = await_leader(nodes)
+        follower, client = (node for node in nodes if node is not leader)
+        has_snapshot = lambda node: any(name.startswith("snapshot") and not name.endswith(".new") for name in os.listdir(node.command[2]))
+        before = wait_for(lambda: count_elections(nodes), "the log of the first election")
+        for _ in range(10):
+            leader.ask("GROW 20000000")
+        for node in nodes:
+            node.ask("TOTAL")
+        longest = 0
+        while not all(map(has_snapshot, nodes)):
+            longest = max(longest, run_writes(client, 20_000, 64)[1])
+        print(f"during the snapshots of 200 MB, the longest write took {longest:.2f} s")
+        for role, node in (("the leader", leader), ("a follower", follower)):
+            node.send(f"backup {node.log}.backup")
+            began, longest = time.monotonic(), 0
+            while not select.select([node.process.stdout], [], [], 0)[0]:
+                longest = max(longest, run_writes(client, 640, 64)[1])
+            if not (answer := node.receive()).startswith("ok"):
+                raise Failure(answer)
+            print(f"a backup at {role} took {time.monotonic() - began:.1f} s, and the longest write {longest:.2f} s; "
+                  f"{count_elections(nodes) - before} elections so far")
+
+
+def outage(options):
+    for name, number in (("a kill", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)):
+        delays = []
+        with tally_cluster(options.program, options.disk) as nodes:
+            for victim in nodes * options.rounds:
+                await_leader(nodes)
+                wait_for(lambda: not any(node.ask("unreachable") for node in nodes), "all members to be reachable")
+                victim.process.send_signal(number)
+                began = time.monotonic()
+                wait_for(lambda: all(node.ask("unreachable") == victim.name for node in nodes if node is not victim), "the statuses")
+                delays.append(time.monotonic() - began)
+                victim.kill()
+                victim.start()
+        print(f"after {name}, all others showed the member as unreachable within {max(delays):.2f} s, in {len(delays)} trials")
+
+
+def buffer(options):
+    rounds = [[node_cpu(options.program, options.disk, 64, buffer=size)[0] for size in (0, 16 << 20)] for _ in range(options.rounds)]
+    ratios = [on / off for off, on in rounds]
+    print(f"with the trace buffer, a write takes {statistics.median(ratios):.2f} times the CPU time ({min(ratios):.2f} to {max(ratios):.2f})")
+    for size in (0, 16 << 20):
+        with tally_cluster(options.program, options.disk, buffer=size) as nodes:
+            run_writes(await_leader(nodes), 300_000, 64)
+            print(f"with a buffer of {size >> 20} MiB, the peak memory is {max(node.peak_megabytes() for node in nodes):.1f} MB")
+
+
 def main():
-    benchmarks = {function.__name__: function for function in (cpu, failover, memory, snapshot)}
+    benchmarks = {function.__name__: function for function in (cpu, read, failover, memory, snapshot, backup, outage, buffer)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", help=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="NAME", help="default: all")
     parser.add_argument("--server", metavar="PROGRAM", help="troupe-server; needs redis-cli and redis-benchmark")
     parser.add_argument("--nuraft", metavar="PROGRAM", help="NuRaft's raft_bench")
+    parser.add_argument("--libraft", action="store_true", help="also measure libraft (Debian: libraft-dev)")
     parser.add_argument("--disk", metavar="DIRECTORY", default="/var/tmp", help="where the logs are stored (default: /var/tmp)")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_intermixed_args()

@@ -1,4 +1,4 @@
-"""Processes of tally_node, for faults.py and bench.py."""
+"""Processes of tally_node, for faults.py, troubles.py and bench.py."""
 
 import os
 import pathlib
@@ -27,9 +27,10 @@ class Node:
     def __init__(self, name, command, log, prefix=()):
         self.name, self.command, self.log, self.prefix, self.process = name, command, pathlib.Path(log), list(prefix), None
 
-    def start(self):
+    def start(self, **troubles):
+        environment = os.environ | {f"TALLY_{name}": str(value) for name, value in troubles.items()}
         with open(self.log, "a") as log:
-            self.process = subprocess.Popen(self.prefix + self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+            self.process = subprocess.Popen(self.prefix + self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, env=environment)
 
     def kill(self):
         if self.process:
@@ -57,6 +58,9 @@ class Node:
     def ask(self, line, seconds=60):
         self.send(line)
         return self.receive(seconds)
+
+    def await_problem(self, text):
+        wait_for(lambda: text in self.ask("status"), f"the status of {self.name} to say: {text}")
 
     def cpu_seconds(self):
         return sum(int(task.joinpath("schedstat").read_text().split()[0]) for task in pathlib.Path(f"/proc/{self.process.pid}/task").iterdir()) / 1e9

@@ -9,8 +9,10 @@ is killed. scripts/node-faults starts this in namespaces of its own.
 import argparse
 import collections
 import contextlib
+import itertools
 import pathlib
 import random
+import resource
 import shutil
 import signal
 import subprocess
@@ -47,9 +49,9 @@ class Faults:
         """It moves nodes between the two lists."""
         self._nodes, self._spares, self._work, self._rng = nodes, spares, work, rng
 
-    def _start(self, nodes):
+    def _start(self, nodes, **troubles):
         for node in nodes:
-            node.start()
+            node.start(**troubles)
         for node in nodes:
             node.ask(f"load {self._work}/{node.name}.history")
 
@@ -149,8 +151,67 @@ class Faults:
     def slow_link(self, victim):
         device = self._rng.choice([f"-n {victim.name} qdisc {{}} dev eth0", f"qdisc {{}} dev to-{victim.name}"])
         shell(f"tc {device.format('add')} root tbf rate {self._rng.choice([64, 256, 2000])}kbit burst 4kb latency 500ms")
+        victim.ask(f"burst {self._rng.choice([0, 50])} 10000")
         self._hold()
         shell(f"tc {device.format('del')} root")
+
+    def _restart_leader(self, victim):
+        """Sometimes kills or destroys the leader, unless that is the victim."""
+        leader = next((node for node in self._others(victim) if node.ask("status").split()[1] == node.name), None)
+        if leader and self._rng.random() < 0.7:
+            self._rng.choice([leader.kill, leader.stop])()
+            self._start([leader])
+
+    def slow_machine(self, victim):
+        """The state machine is slow or hangs, sometimes from the start, when it loads and replays."""
+        milliseconds = self._rng.choice([3, 200, 3_600_000])
+        if self._rng.random() < 0.3:
+            victim.kill()
+            self._start([victim], apply=milliseconds, load=milliseconds)
+        victim.ask(f"trouble apply {milliseconds}")
+        self._others(victim)[0].ask("burst 5000 1")
+        self._hold()
+        self._restart_leader(victim)
+        await_writes(self._others(victim))
+        victim.ask("trouble apply 0")
+        victim.ask("trouble load 0")
+
+    def hung_disk(self, victim):
+        victim.ask("trouble sync 3600000")
+        victim.await_problem("a write to the disk has not finished")
+        await_writes(self._others(victim))
+        victim.ask("trouble sync 0")
+
+    def read_flood(self, victim):
+        victim.ask("trouble read 10")
+        victim.ask("flood 4000")
+        self._hold()
+        self._restart_leader(victim)
+        await_writes(self._others(victim))
+        victim.ask("trouble read 0")
+
+    def wrong_date(self, victim):
+        victim.kill()
+        self._start([victim], date=self._rng.choice([-1, 1]) * 86_400_000)
+        await_leader(self._nodes)
+        self._restart_leader(victim)
+        check_time(await_leader(self._nodes))
+        victim.ask("trouble date 0")
+
+    def no_descriptors(self, victim):
+        """The victim first falls behind, so that the leader has a snapshot to send. Then no node can open anything."""
+        victim.kill()
+        self._others(victim)[0].ask("GROW 1000000 " + "x" * (20 << 20))
+        self._start([victim])
+        time.sleep(0.1 * self._rng.random())
+        limits = {node: resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE) for node in self._nodes}
+        for node, (_, hard) in limits.items():
+            resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (0, hard))
+        self._others(victim)[0].send("GROW 0 " + "x" * (20 << 20))
+        time.sleep(10)
+        for node, limit in limits.items():
+            resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, limit)
+        self._others(victim)[0].receive()
 
     def full_disk(self, victim):
         """A large write makes the log need more than the space that it has reserved."""
@@ -159,7 +220,7 @@ class Faults:
             while True:
                 file.write(bytes(1 << 20))
         self._others(victim)[0].ask("GROW 0 " + "x" * (20 << 20))
-        wait_for(lambda: "the disk is full" in victim.ask("status"), f"{victim.name} to say that its disk is full")
+        victim.await_problem("the disk is full")
         self._hold()
         filler.unlink()
 
@@ -211,10 +272,21 @@ def check_counts(calls, report):
             raise Failure(f"{writer} has {count} writes, {disorders} of them repeated or out of order, but its outcomes are {dict(outcomes)}")
 
 
-def await_writes(nodes, number):
+PROBES = itertools.count(1)
+
+
+def await_writes(nodes):
     for node in nodes:
-        attempts = iter(range(number * 1000, (number + 1) * 1000))
-        wait_for(lambda: node.ask(f"ADD probe-{node.name} {next(attempts)}").startswith("ok"), f"a write at {node.name}")
+        wait_for(lambda: node.ask(f"ADD probe-{node.name} {next(PROBES)}").startswith("ok"), f"a write at {node.name}")
+
+
+def check_time(node):
+    """Returns by how many seconds the time of a write lies outside the time of its call."""
+    began = time.time()
+    stamp = int(wait_for(lambda: (reply := node.ask("TIME")).startswith("ok") and reply, "the time").split()[1]) / 1000
+    if (error := max(began - stamp, stamp - time.time(), 0)) > 1:
+        raise Failure(f"context.time is off by {error:.1f} s")
+    return error
 
 
 def check_states(nodes):
@@ -237,10 +309,10 @@ def run(options, work, machines):
         victim = leader if rng.random() < 0.6 else rng.choice(nodes)
         print(f"{time.monotonic():.3f} fault {number}: {kind} at {victim.name}{' (the leader)' * (victim is leader)}", flush=True)
         getattr(faults, kind)(victim)
-        await_writes(nodes, number)
+        await_writes(nodes)
     for node in nodes:
         node.ask("rest")
-    await_writes(nodes, len(plan) + 1)  # each node has now executed all its earlier writes
+    await_writes(nodes)  # each node has now executed all its earlier writes
     lines = nodes[0].ask("REPORT").removeprefix("ok ").split(";")
     check_states(nodes)
     for node in nodes:

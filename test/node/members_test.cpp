@@ -1,6 +1,7 @@
 // Real nodes join, leave and compare their states. test/testkit/cluster/node_members_test.cpp has the rarer
 // cases.
 
+#include "actors/node/problems.hpp"
 #include "test/node/node_fixture.hpp"
 
 namespace troupe::test::node_members_test {
@@ -42,7 +43,8 @@ TEST_CASE_FIXTURE(members_fixture, "node: one grows to three, and then shrinks t
   await_log("a: error: the node has stopped: this node has been removed");
   CHECK(nodes[0]->compare_states().get().problem.starts_with("the node has stopped"));
   CHECK(nodes[2]->remove_member("b").get().outcome == outcome::ok);
-  CHECK(nodes[2]->status().members == std::map<std::string, member_status>{{"c", {address_of(2)}}});
+  CHECK(actors::without_indexes(nodes[2]->status()).members ==
+        std::map<std::string, member_status>{{"c", {address_of(2), node_role::voter, true}}});
   CHECK(execute(2, {"GET", "k"}) == "v");
 }
 

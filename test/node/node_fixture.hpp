@@ -107,4 +107,22 @@ class node_fixture {
   std::array<std::optional<node>, size> nodes; ///< last, because their callbacks use the other members
 };
 
+/// The same, with certificates.
+struct tls_fixture : node_fixture {
+  tls_fixture() {
+    issue("certs", "a b c");
+    adjust = [this](node_options& options) { options.peer_certs = directory / "certs"; };
+  }
+  /// Creates a CA in the folder, and a certificate for each name.
+  void issue(const std::string& folder, const std::string& names) const {
+    const auto result = run_process(directory, {"/bin/sh", "-ec",
+                                                fmt::format(R"(mkdir {0}; cd {0}
+        new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
+        $new -subj /CN={0} -keyout ca.key -out ca.pem
+        for n in {1}; do $new -subj /CN=$n -CA ca.pem -CAkey ca.key -keyout $n.key -out $n.pem; done)",
+                                                            folder, names)});
+    REQUIRE_MESSAGE(result.status == 0, result.err);
+  }
+};
+
 } // namespace troupe::test

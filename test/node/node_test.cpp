@@ -1,5 +1,6 @@
 // What a node promises while it is used as intended, and when the user's code misbehaves.
 
+#include "actors/node/problems.hpp"
 #include "test/node/node_fixture.hpp"
 #include "test/node/tally.hpp"
 
@@ -85,7 +86,10 @@ TEST_CASE_FIXTURE(node_fixture, "node: one node alone is a cluster, and keeps it
     CHECK(alone.submit({"APPEND", "k", "x"}).get().outcome == outcome::ok);
     CHECK(alone.submit({"GET", "k"}).get().value == expected);
     CHECK(alone.wait_until_ready());
-    CHECK(alone.status() == node_status{node_phase::ready, "a", {{"a", {address_of(0)}}}, ""});
+    const auto status = actors::without_indexes(alone.status());
+    CHECK(status ==
+          node_status{
+              node_phase::ready, "a", {{"a", {address_of(0), node_role::voter, true}}}, "", status.term});
   }
 }
 
@@ -276,6 +280,27 @@ TEST_CASE_FIXTURE(unruly_fixture, "node: a read that throws fails, and stops no 
     CHECK(execute(n, {"GET", "no number"}).starts_with("no_effect: the read has thrown: "));
   CHECK(execute(0, {"ADD"}) == "1");
   CHECK(*stops == 0);
+}
+
+TEST_CASE_FIXTURE(unruly_fixture, "node: a read that throws does not stop a sole voter, which has a lease") {
+  nodes[0].emplace(options_of(0, 1));
+  CHECK(execute(0, {"GET"}) == "0");
+  CHECK(execute(0, {"GET", "no number"}).starts_with("no_effect: the read has thrown: "));
+  CHECK(execute(0, {"ADD"}) == "1");
+}
+
+TEST_CASE_FIXTURE(unruly_fixture, "node: a snapshot that cannot be loaded does not replace the log") {
+  controls->throws_in_load = true;
+  nodes[0].emplace(options_of(0, 1));
+  execute(0, {"ADD", std::string(2'000, 'x')});
+  await_problem(0, "cannot load its own snapshot (it has thrown: cannot read), so the log keeps growing");
+  nodes[0].emplace(options_of(0, 1));
+  CHECK(execute(0, {"GET"}) == "1");
+  await_problem(0, "cannot load its own snapshot");
+  controls->throws_in_load = false;
+  execute(0, {"ADD", std::string(2'000, 'x')});
+  await_log("a snapshot has succeeded again");
+  CHECK(nodes[0]->status().problem == "");
 }
 
 TEST_CASE_FIXTURE(unruly_fixture,

@@ -1,5 +1,7 @@
 // Wrong options, directories, peers and certificates get one clear error, and lose nothing.
 
+#include "actors/net/dialer.hpp"
+#include "actors/node/frames.hpp"
 #include "test/node/node_fixture.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
@@ -40,23 +42,6 @@ struct intruder {
   }
   asio::io_context io;
   asio::ip::tcp::socket socket{io};
-};
-
-struct tls_fixture : node_fixture {
-  tls_fixture() {
-    issue("certs", "a b c");
-    adjust = [this](node_options& options) { options.peer_certs = directory / "certs"; };
-  }
-  /// Creates a CA in the folder, and a certificate for each name.
-  void issue(const std::string& folder, const std::string& names) const {
-    const auto result = run_process(directory, {"/bin/sh", "-ec",
-                                                fmt::format(R"(mkdir {0}; cd {0}
-        new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
-        $new -subj /CN={0} -keyout ca.key -out ca.pem
-        for n in {1}; do $new -subj /CN=$n -CA ca.pem -CAkey ca.key -keyout $n.key -out $n.pem; done)",
-                                                            folder, names)});
-    REQUIRE_MESSAGE(result.status == 0, result.err);
-  }
 };
 
 } // namespace
@@ -151,7 +136,7 @@ TEST_CASE_FIXTURE(node_fixture, "node: the loss or the damage of any file is ref
   files::remove_all(directory / "a");
   files::create_directory(directory / "a");
   files::copy_file(directory / "intact/node", directory / "a/node");
-  CHECK_REFUSED(options_of(0), "this node has had a log. Move the directory away");
+  CHECK_REFUSED(options_of(0), "this node has had a log. Stop the node if it runs, move what");
 }
 
 TEST_CASE_FIXTURE(node_fixture,
@@ -219,6 +204,39 @@ TEST_CASE_FIXTURE(node_fixture, "node: garbage and silence at the port disturb n
   nodes[2].reset();
   CHECK(nodes[1]->submit({"SET", "k", "v"}).get().outcome == outcome::ok);
   idle.back()->send_and_await_close("");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "node: a peer that is no member cannot tell it that it has been removed") {
+  nodes[0].emplace(options_of(0, 1)).wait_until_ready();
+  intruder outsider(0);
+  asio::ip::tcp::acceptor port(outsider.io, {asio::ip::make_address(host()), port_of(5)});
+  std::string hello, refusal;
+  actors::frames::encode(hello, actors::frames::hello{.application = "test",
+                                                      .cluster = "",
+                                                      .sender = {"x", address_of(5)},
+                                                      .receiver = "a",
+                                                      .credentials = {}});
+  actors::frames::encode(refusal, actors::frames::refusal{.reason = "go away", .has_left = {true}});
+  asio::write(outsider.socket, asio::buffer(hello));
+  auto dialed_back = port.accept();
+  asio::write(dialed_back, asio::buffer(refusal));
+  port.accept(); // it has read the refusal, and tries again
+  CHECK(execute(0, {"GET", "k"}) == "");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "node: a peer whose name does not resolve is dialed where it was last seen") {
+  start(0);
+  asio::io_context io;
+  net::resolver names(io, [](const std::string&) { return net::resolver::result{.error = "no server"}; });
+  for (const auto& hint : {std::string(), host()}) {
+    std::optional<std::string> error;
+    std::make_shared<net::dialer>(io, nullptr,
+                                  net::dialer::target{.address = {"a.example", port_of(0)}, .hint = hint})
+        ->start(names, [&](std::unique_ptr<net::stream>, const std::string& reason) { error = reason; });
+    io.restart();
+    io.run();
+    CHECK(error == (hint.empty() ? "cannot resolve the host name: no server" : ""));
+  }
 }
 
 TEST_CASE_FIXTURE(tls_fixture, "node: with certificates, only their holders take part") {

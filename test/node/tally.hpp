@@ -12,6 +12,7 @@ namespace troupe::test {
 /// TOTAL               reads that total
 /// REPORT              reads a line "writer count disorders" for each writer
 /// GROW bytes          adds ballast to the state
+/// TIME                returns `context.time`, in milliseconds
 /// STAMP               stores the time of the local clock, which is a bug
 class tally : public small_state_machine<tally> {
  public:
@@ -24,7 +25,9 @@ class tally : public small_state_machine<tally> {
       report += name + ' ' + std::to_string(own.count) + ' ' + std::to_string(own.disorders) + '\n';
     return report;
   }
-  std::string apply(const command& cmd, const apply_context&) override {
+  std::string apply(const command& cmd, const apply_context& context) override {
+    if (cmd[0] == "TIME")
+      return std::to_string(context.time.ms);
     if (cmd[0] == "GROW")
       return grow(std::stoull(std::string(cmd[1])));
     if (cmd[0] == "STAMP")
@@ -46,7 +49,7 @@ class tally : public small_state_machine<tally> {
         write_number(out, number);
     }
   }
-  void load(snapshot_parser& in) {
+  virtual void load(snapshot_parser& in) {
     total_ = in.number();
     ballast_ = in.text();
     while (in.has_input() && !in.stopped()) {

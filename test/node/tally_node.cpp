@@ -1,4 +1,4 @@
-// A node with the state machine of tally.hpp, for faults.py and bench.py:
+// A node with the state machine of tally.hpp, for faults.py, troubles.py and bench.py:
 //
 //   tally_node NAME DIRECTORY NAME=HOST:PORT,... SNAPSHOT_BYTES [CERTIFICATES]
 //
@@ -8,20 +8,33 @@
 //       the phase, the leader or "-", and the problem
 //   members
 //       NAME=ROLE for each
-//   remove NAME
+//   unreachable
+//       the names of those members
+//   remove NAME, transfer NAME, backup FILE
 //       the outcome and its text
 //   compare
 //       "agree", or the members that differ, those that have not answered, and the problem
-//   run COUNT IN_FLIGHT
-//       makes that many writes; the failures, the seconds, and the longest wait in seconds
+//   run COUNT IN_FLIGHT [read]
+//       makes that many writes, or reads; the failures, the seconds, and the longest wait in seconds
 //   load FILE
 //       starts to write and read until `rest`, and records each call and each reply in the file
+//   burst COUNT BYTES
+//       submits that many writes of that size at once, and does not wait for them
+//   flood COUNT [retry]
+//       the same with slow reads. With `retry`, each is submitted again after its reply, until `rest`
+//   pending
+//       how many of those have no reply yet, how many have failed, and how many reads have been executed here
+//   trouble NAME NUMBER
+//       sets one of the `troubles` below. The variable TALLY_NAME sets it from the start
 //   anything else
 //       submits it as a command; the outcome, and the reply with ";" for a newline
+//
+// The variable TALLY_buffer sets `trace_buffer_bytes`.
 
 #include "actors/node/node.hpp"
 #include "test/node/tally.hpp"
 
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -41,6 +54,44 @@ using namespace std::chrono_literals;
 
 duration monotonic_time() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
+/// What goes wrong in this process, in milliseconds.
+struct {
+  std::atomic<std::int64_t> apply, read, load; ///< how long such a call takes; `read` is for those of `flood`
+  std::atomic<std::int64_t> sync;              ///< likewise
+  std::atomic<std::int64_t> date;              ///< how far the wall clock is ahead
+
+  void for_each(const auto& visit) {
+    visit("apply", apply), visit("read", read), visit("load", load), visit("sync", sync), visit("date", date);
+  }
+} troubles;
+std::atomic<std::uint64_t> slow_reads = 0;
+
+/// Returns early if the time is shortened meanwhile.
+void take_time(const std::atomic<std::int64_t>& milliseconds) {
+  if (milliseconds == 0)
+    return;
+  for (const auto began = monotonic_time(); monotonic_time() < began + milliseconds.load() * 1ms;)
+    std::this_thread::sleep_for(std::min<duration>(milliseconds.load() * 1ms, 10ms));
+}
+
+struct troubled_tally : tally {
+  std::string apply(const command& cmd, const apply_context& context) override {
+    take_time(troubles.apply);
+    return tally::apply(cmd, context);
+  }
+  std::string read(const command& cmd, wall_time now) override {
+    if (cmd.size() > 1) {
+      ++slow_reads;
+      take_time(troubles.read);
+    }
+    return tally::read(cmd, now);
+  }
+  void load(snapshot_parser& in) override {
+    take_time(troubles.load);
+    tally::load(in);
+  }
+};
+
 class driver {
  public:
   explicit driver(const node_options& options)
@@ -54,19 +105,25 @@ class driver {
     }
     if (words[0] == "members")
       return members();
+    if (words[0] == "unreachable")
+      return unreachable();
     if (words[0] == "compare")
       return compare();
     if (words[0] == "run")
-      return run(std::stoull(words.at(1)), std::stoull(words.at(2)));
+      return run(std::stoull(words.at(1)), std::stoull(words.at(2)), words.size() > 3);
+    if (words[0] == "pending")
+      return fmt::format("{} {} {}", pending_.load(), failed_.load(), slow_reads.load());
+    if (words[0] == "trouble" || words[0] == "burst" || words[0] == "flood") {
+      cause_trouble(words);
+      return "ok";
+    }
     if (words[0] == "load" || words[0] == "rest") {
+      is_retrying_ = false;
       load_ = words[0] == "load" ? std::jthread(std::bind_front(&driver::load, this, words.at(1)))
                                  : std::jthread();
       return "ok";
     }
-    auto result =
-        words[0] == "remove"
-            ? node_.remove_member(words.at(1)).get()
-            : node_.submit(command(std::vector<std::string_view>(words.begin(), words.end()))).get();
+    auto result = call(words).get();
     std::ranges::replace(result.value, '\n', ';');
     return fmt::format("{} {}", to_string(result.outcome), result.value);
   }
@@ -74,10 +131,26 @@ class driver {
  private:
   struct run_state {
     std::uint64_t unsent = 0, unanswered = 0, failures = 0;
+    bool is_read = false;
     duration longest{0};
     std::promise<void> done{};
   };
 
+  std::future<reply> call(const std::vector<std::string>& words) {
+    if (words[0] == "remove")
+      return node_.remove_member(words.at(1));
+    if (words[0] == "transfer")
+      return node_.transfer_leadership(words.at(1));
+    if (words[0] == "backup")
+      return node_.backup(words.at(1));
+    return node_.submit(command(std::vector<std::string_view>(words.begin(), words.end())));
+  }
+  std::string unreachable() const {
+    std::string text;
+    for (const auto& [name, member] : node_.status().members)
+      text += member.is_reachable ? "" : name + ' ';
+    return text;
+  }
   std::string members() const {
     std::string text;
     for (const auto& [name, member] : node_.status().members)
@@ -91,9 +164,31 @@ class driver {
                                             fmt::join(result.unanswered, ","), result.problem);
   }
 
+  void cause_trouble(const std::vector<std::string>& words) {
+    if (words[0] == "trouble")
+      return troubles.for_each([&](const char* name, auto& value) {
+        if (name == words.at(1))
+          value = std::stoll(words.at(2));
+      });
+    is_retrying_ = words[0] == "flood" && words.size() > 2;
+    const auto cmd = words[0] == "flood" ? command{"TOTAL", "slowly"}
+                                         : command{"GROW", "0", std::string(std::stoull(words.at(2)), 'x')};
+    for (auto count = std::stoull(words.at(1)); count > 0; --count)
+      submit_in_background(cmd);
+  }
+  void submit_in_background(const command& cmd) {
+    ++pending_;
+    node_.submit(cmd, [this, cmd](const reply& result) {
+      failed_ += result.outcome == outcome::ok ? 0 : 1;
+      if (is_retrying_)
+        submit_in_background(cmd);
+      --pending_;
+    });
+  }
+
   /// After the first, all writes are submitted by callbacks, which run one at a time.
-  std::string run(std::uint64_t count, std::uint64_t in_flight) {
-    run_ = {count, count};
+  std::string run(std::uint64_t count, std::uint64_t in_flight, bool is_read) {
+    run_ = {count, count, 0, is_read};
     const auto started = monotonic_time();
     node_.submit({"TOTAL"}, [this, in_flight](const reply&) {
       for (std::uint64_t i = 0; i < in_flight; ++i)
@@ -107,7 +202,7 @@ class driver {
     if (run_.unsent == 0)
       return;
     --run_.unsent;
-    node_.submit({"ADD", writer_, std::to_string(++last_number_)},
+    node_.submit(run_.is_read ? command{"TOTAL"} : command{"ADD", writer_, std::to_string(++last_number_)},
                  [this, sent = monotonic_time()](const reply& result) {
                    run_.failures += result.outcome == outcome::ok ? 0 : 1;
                    run_.longest = std::max(run_.longest, monotonic_time() - sent);
@@ -138,13 +233,15 @@ class driver {
   std::string writer_;
   std::uint64_t last_number_ = 0;
   run_state run_;
+  std::atomic<std::uint64_t> pending_ = 0, failed_ = 0;
+  std::atomic<bool> is_retrying_ = false;
   node node_;
   std::jthread load_;
 };
 
 int serve(const std::vector<std::string>& arguments) {
   node_options options{.application = "tally",
-                       .make_state = [] { return std::make_unique<tally>(); },
+                       .make_state = [] { return std::make_unique<troubled_tally>(); },
                        .name = arguments.at(1),
                        .initial_cluster = {},
                        .data = arguments.at(2),
@@ -157,6 +254,12 @@ int serve(const std::vector<std::string>& arguments) {
   std::istringstream members(arguments.at(3));
   for (std::string name, address; std::getline(members, name, '=') && std::getline(members, address, ',');)
     options.initial_cluster[name] = address;
+  troubles.for_each([](const char* name, auto& value) {
+    if (const char* const given = std::getenv(fmt::format("TALLY_{}", name).c_str()))
+      value = std::stoll(given);
+  });
+  if (const char* const bytes = std::getenv("TALLY_buffer"))
+    options.trace_buffer_bytes = std::stoull(bytes);
   driver self(options);
   for (std::string line; std::getline(std::cin, line);) {
     std::istringstream in(line);
@@ -168,6 +271,23 @@ int serve(const std::vector<std::string>& arguments) {
 } // namespace
 
 } // namespace troupe::test
+
+// These two take the place of the C library's.
+
+extern "C" int fdatasync(int descriptor) {
+  static const auto original = reinterpret_cast<int (*)(int)>(::dlsym(RTLD_NEXT, "fdatasync"));
+  troupe::test::take_time(troupe::test::troubles.sync);
+  return original(descriptor);
+}
+
+extern "C" int clock_gettime(clockid_t clock, timespec* time) noexcept {
+  static const auto original =
+      reinterpret_cast<int (*)(clockid_t, timespec*)>(::dlsym(RTLD_NEXT, "clock_gettime"));
+  const int result = original(clock, time);
+  if (clock == CLOCK_REALTIME)
+    time->tv_sec += troupe::test::troubles.date / 1'000;
+  return result;
+}
 
 int main(int argc, char** argv) try {
   return troupe::test::serve({argv, argv + argc});

@@ -23,7 +23,7 @@ endforeach()
 # configure(<expected output> <option>...)
 function(configure expected)
   execute_process(
-    COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${WORK}/build -DTROUPE_BUILD_SERVER=OFF -DTROUPE_BUILD_TESTS=OFF ${ARGN}
+    COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${WORK}/build -DTROUPE_BUILD_TESTS=OFF ${ARGN}
     OUTPUT_VARIABLE output ERROR_VARIABLE output)
   if(NOT output MATCHES "${expected}")
     message(FATAL_ERROR "With ${ARGN}, CMake did not print \"${expected}\":\n${output}")

@@ -1,8 +1,8 @@
-# Checks that TROUPE_BUILD_SERVER=OFF neither looks for the server's dependencies nor uses them. Only configures.
+# Checks that a plain configuration neither looks for the server's dependencies nor uses them. Only configures.
 # Variables: SOURCE (the repository), WORK (a scratch directory), COMPILER.
 file(REMOVE_RECURSE ${WORK})
 execute_process(
-  COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${WORK} -G Ninja -DCMAKE_CXX_COMPILER=${COMPILER} -DTROUPE_BUILD_SERVER=OFF
+  COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${WORK} -G Ninja -DCMAKE_CXX_COMPILER=${COMPILER}
           --no-warn-unused-cli -DCMAKE_DISABLE_FIND_PACKAGE_OpenSSL=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON
   OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
 

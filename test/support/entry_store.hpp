@@ -21,12 +21,13 @@ class entry_store final : public raft::entry_source {
   std::vector<raft::entry_ptr> read_entries(log_index first) const override {
     ++reads;
     std::vector<raft::entry_ptr> found;
-    for (auto index = first; entries_.contains(index) && found.size() < 3; ++index)
+    for (auto index = first; is_readable && entries_.contains(index) && found.size() < 3; ++index)
       found.push_back(entries_.at(index));
     return found;
   }
 
   mutable std::size_t reads = 0;
+  bool is_readable = true;
 
  private:
   std::map<log_index, raft::entry_ptr> entries_;

@@ -42,7 +42,7 @@ struct json_setup {
                               const actors::router_options& router = {}) {
     return {.self = replicas.self(),
             .members = {replicas.members(), {}},
-            .transports = adapter,
+            .transport = adapter,
             .disk = &disk,
             .host = std::move(host),
             .raft = json::fit_to_transport(raft, {}),

@@ -16,7 +16,9 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     machine_chaos.cpp
     network_links.cpp
     networked_cluster.cpp
-    networked_cluster_members.cpp networked_cluster_nodes.cpp
+    networked_cluster_members.cpp
+    networked_cluster_nodes.cpp
+    networked_cluster_operations.cpp
     simulated_node.cpp
     test_cluster.cpp
     test_registration.cpp
@@ -44,6 +46,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     virtual_log.cpp
     virtual_network.cpp
     chaos/replica_target.cpp
+    chaos/troubled_member.cpp
   PUBLIC troupe_course troupe_history troupe_node_runtime troupe_raft_invariants)
 target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${troupe_version}")
 

@@ -1,5 +1,6 @@
 #include "testkit/cluster/networked_cluster.hpp"
 
+#include "protocol/node_entries.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
 #include "protocol/utf8.hpp"
@@ -64,7 +65,7 @@ networked_cluster::networked_cluster(cluster_setup options, checked)
       max_call_time_(options.max_call_time), rng_(options.seed, client_rng_stream),
       session_rng_(options.seed, session_rng_stream), raft_options_(options.raft),
       checks_datagrams_(options.wire == wire_format::course_json && !options.sends_any_command),
-      machine_(settings().make_state()),
+      initial_state_(settings().make_state()),
       network_(options.replicas,
                runs_nodes_ ? virtual_network::traffic::streams_of_nodes : virtual_network::traffic::datagrams,
                {options.seed, network_rng_stream},
@@ -78,16 +79,19 @@ networked_cluster::networked_cluster(cluster_setup options, checked)
   check_usage(runs_nodes_ || (options.timeout == cluster_options{}.timeout &&
                               options.max_call_time == cluster_options{}.max_call_time),
               "a course replica has neither timeout nor max_call_time", "option wire");
+  check_usage(runs_nodes_ || !options.restored, "only nodes can be restored", "option restored");
   check_quality(options.network, "option network");
   check_quality(options.client_network, "option client_network");
-  if (const auto& machine = *machine_; typeid(machine) != typeid(actors::key_value_store)) {
+  if (has_custom_state()) {
     trace_note("state_machine", "custom");
     registration().report_crashes(options.description.empty() ? describe_run() : options.description);
-  } else if (recorder() && serialize(*machine_) != serialize(*actors::make_key_value_store())) {
+  } else if (recorder() && serialize(*initial_state_) != serialize(*actors::make_key_value_store())) {
     trace_note("state_machine", "has initial keys"); // the tools would replay the log on an empty store
   }
   if (runs_nodes_) {
     prepare_nodes();
+    if (options.restored)
+      restore_first_node(std::move(*options.restored));
     found_cluster();
   }
   trace_links(network_);
@@ -185,7 +189,7 @@ void networked_cluster::record_delivery_status(replica_id from, replica_id to, s
 
 // ---- clients
 
-bool networked_cluster::is_read(const command& cmd) const { return machine_->is_read(cmd); }
+bool networked_cluster::is_read(const command& cmd) const { return initial_state_->is_read(cmd); }
 
 /// Strictly increasing, so that a request is ordered after the preceding reply even if no time has passed.
 instant networked_cluster::next_timestamp() {
@@ -380,7 +384,7 @@ history::operations networked_cluster::history() const {
       history::record_reply(*operation, tracked.replied_at->since_start.count(), tracked.reply->value);
     result.push_back(std::move(*operation));
   }
-  if (auto* const initial = dynamic_cast<actors::key_value_store*>(machine_.get()))
+  if (auto* const initial = dynamic_cast<actors::key_value_store*>(initial_state_.get()))
     history::add_initial_puts(result, "make_state", [&](const std::string& key) {
       return initial->read({"GET", key}, {});
     });
@@ -447,7 +451,12 @@ std::vector<std::string> networked_cluster::find_violations(request_id& current)
   }
   current = {};
   const auto replayed = settings().make_state();
-  for (auto& violation : replay::check(observations, log, *replayed, &current))
+  auto mismatches = replay::check(observations, log, *replayed, &current);
+  // The nodes agree with each other, so the cause may be that the replay has run at another time.
+  if (!mismatches.empty() && result.empty() && runs_nodes_ && has_custom_state())
+    if (auto cause = replay::find_irreproducible_read(observations, log, *settings().make_state()))
+      mismatches = {std::move(*cause)};
+  for (auto& violation : mismatches)
     result.push_back(trace_with_cause(std::move(violation.text), violation.request));
   current = {};
   if (auto violation = invariant_ ? find_broken_invariant(log, current) : std::nullopt)
@@ -456,6 +465,8 @@ std::vector<std::string> networked_cluster::find_violations(request_id& current)
   if (result.empty())
     if (auto violation = compare_with_replay(*replayed))
       result.push_back(std::move(*violation));
+  if (auto violation = result.empty() ? check_backups(log) : std::nullopt)
+    result.push_back(std::move(*violation));
   return result;
 }
 
@@ -506,8 +517,7 @@ std::optional<std::string> networked_cluster::find_late_retry(request_id& curren
 std::optional<std::string> networked_cluster::compare_with_replay(state_machine& replayed) {
   const auto entries = committed().size();
   for (auto id : ids()) {
-    if (!running(id) || find(id).is_suspended(node_thread::router) ||
-        core(id).commit_index().value != entries)
+    if (!running(id) || find(id).is_router_held() || core(id).commit_index().value != entries)
       continue;
     if (troupe::checksum(state(id).inner()) == troupe::checksum(replayed))
       break; // the others agree with this one

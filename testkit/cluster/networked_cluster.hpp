@@ -6,7 +6,8 @@
 
 #include "actors/json/simulator_codec.hpp"
 #include "actors/node/founding.hpp"
-#include "actors/state/node_members.hpp"
+#include "actors/node/node_state.hpp"
+#include "actors/node/submission.hpp"
 #include "testkit/check/history/history.hpp"
 #include "testkit/cluster/replica_cluster.hpp"
 #include "testkit/cluster/virtual_network.hpp"
@@ -52,6 +53,10 @@ class networked_cluster : public replica_cluster {
   void drop(std::uint64_t number);
   /// Makes a node's open connections discard what it sends, or what it is sent. Throws for course replicas.
   void silence_connections(replica_id id, bool inbound);
+  /// The `problem` of a request whose node has ended.
+  static constexpr std::string_view node_has_crashed = "the node has crashed";
+  /// How often a node has queued a request on a connection that still held a copy of it.
+  std::size_t requests_queued_twice() const;
   bool runs_nodes() const { return runs_nodes_; }
   /// Returns the committed entries, with a no-op in place of each write that the nodes have not executed.
   std::vector<raft::entry_ptr> executed_log() const;
@@ -63,12 +68,18 @@ class networked_cluster : public replica_cluster {
   bool is_read(const command& cmd) const;
 
   /// What has become of an administrative command.
-  struct admin_result {
+  struct admin_call {
     std::optional<troupe::reply> reply{}; ///< empty while it is pending
     state_comparison comparison{};
+    std::string backup{}; ///< the contents of its file
   };
   /// Like `remove_member`, but does not run the cluster.
-  std::shared_ptr<const admin_result> begin_removal(replica_id at, replica_id member, call_name call = {});
+  std::shared_ptr<const admin_call> begin_removal(replica_id at, replica_id member, call_name call = {});
+  /// Likewise for `transfer_leadership`, and for a backup that stays in memory.
+  std::shared_ptr<const admin_call> begin_transfer(replica_id at, std::string_view to, call_name call = {});
+  std::shared_ptr<const admin_call> begin_backup(replica_id at, call_name call = {});
+  /// Runs until one of those has a result.
+  admin_call await(const std::shared_ptr<const admin_call>& result, call_name call = {});
   /// From its next start, a founder lists only the founders.
   void list_only_founders(replica_id id) { machines_.at(id.value).lists_only_founders = true; }
   /// The members according to the committed log.
@@ -86,6 +97,7 @@ class networked_cluster : public replica_cluster {
   void deliver(replica_id to, std::string bytes, instant when);
   replica_id elect(duration timeout = default_timeout);
   void reset_connections(replica_id id);
+  void set_call_times(replica_id id, call_times times);
   void wipe(replica_id id) override;
   void reconfigure(replica_id target, raft::configuration new_members);
   node_status status(replica_id id) const;
@@ -93,6 +105,10 @@ class networked_cluster : public replica_cluster {
   reply remove_member(replica_id at, replica_id member);
   state_comparison compare_states(replica_id at);
   loaded_state load_directory(replica_id id);
+  reply with_state(replica_id at, state_function function, freshness wanted);
+  reply backup(replica_id at, const std::string& file);
+  loaded_state load_backup(const std::string& file) const;
+  void on_status(std::function<void(replica_id, const node_status&)> callback);
   bool has_converged() const;
 
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
@@ -119,6 +135,7 @@ class networked_cluster : public replica_cluster {
   // ---- nodes
   static raft::options raft_options_of_nodes(const raft::options& given);
   static cluster_setup for_nodes(cluster_setup options);
+  static void prepare_restore(cluster_setup& options);
   void require_course_json(std::string_view what, call_name call = {}) const;
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   /// Null if the node is down.
@@ -134,14 +151,20 @@ class networked_cluster : public replica_cluster {
   std::vector<cluster::initial_member> founders() const;
   replica_id machine_at(const std::string& address) const;
   void on_has_id(virtual_node& node, const disk::log_identity& identity);
-  std::shared_ptr<const admin_result> submit_admin(replica_id at, command cmd, call_name call);
-  admin_result await(const std::shared_ptr<const admin_result>& result, call_name call = {});
+  std::shared_ptr<const admin_call>
+  submit_admin(replica_id at, actors::submission request, call_name call,
+               std::shared_ptr<admin_call> result = std::make_shared<admin_call>());
+  void restore_first_node(loaded_state state);
+  std::optional<std::string> check_backups(const std::vector<raft::entry_ptr>& log) const;
+  loaded_state parse_backup(const std::string& contents) const;
   void found_cluster();
   replica_id choose_node(replica_id client);
   request_number submit_to_node(command cmd, replica_id client, replica_id to, retry_policy retry,
                                 call_name call);
   std::optional<std::string> execute_at_node(const command& cmd, instant deadline, call_name call);
   void trace_submission(request_number number, const std::string& mid);
+  bool throws_on_purpose() const;
+  bool has_custom_state() const;
   void complete(request_number number, reply result);
   void abandon(request_number number);
   std::optional<std::string> check_order_of_writes(const std::vector<raft::entry_ptr>& log,
@@ -173,22 +196,27 @@ class networked_cluster : public replica_cluster {
     std::string cluster_name{}; ///< of its directory; empty until that has an id
     std::string stop_reason{};  ///< why its last process has stopped itself
     bool lists_only_founders = false;
+    call_times times{};
   };
 
+  static constexpr std::string_view application = "test";
+
   bool runs_nodes_;
+  std::function<void(replica_id, const node_status&)> on_status_;
+  std::vector<std::pair<instant, std::shared_ptr<const admin_call>>> backups_; ///< with the time of each call
   std::vector<machine> machines_;
   duration founding_delay_{0};
   /// The directory that has got each id of a cluster: the machine, and the number of its disk.
   std::map<std::pair<std::string, replica_id>, std::pair<replica_id, std::uint64_t>> id_owners_;
   /// Has applied the committed entries before `next_member_entry_`, without the application's state machine.
-  mutable std::optional<actors::exactly_once> member_replay_;
+  mutable std::optional<actors::node_state> member_replay_;
   mutable std::size_t next_member_entry_ = 0;
   std::map<request_number, replica_id> submitters_; ///< of the completed requests: their nodes' ids in Raft
   duration request_timeout_, max_call_time_;        ///< of nodes
   random_source rng_, session_rng_;
   raft::options raft_options_;
   bool checks_datagrams_;
-  std::unique_ptr<state_machine> machine_; ///< stays in the initial state
+  std::unique_ptr<state_machine> initial_state_; ///< stays in the initial state
   virtual_network network_;
   std::shared_ptr<connection_medium> medium_; ///< of nodes
   virtual_network::status_hook on_delivery_status_;

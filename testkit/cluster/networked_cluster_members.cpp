@@ -3,7 +3,7 @@
 
 #include "actors/node/stored_state.hpp"
 #include "protocol/cluster/host_port.hpp"
-#include "protocol/request_entry.hpp"
+#include "protocol/node_entries.hpp"
 #include "testkit/cluster/simulated_node.hpp"
 
 #include <algorithm>
@@ -12,7 +12,6 @@ namespace troupe::testkit {
 
 namespace {
 
-constexpr std::string_view application = "test";
 constexpr std::uint16_t first_port = 7100;
 
 std::string address_of(replica_id machine) { return fmt::format("127.0.0.1:{}", first_port + machine.value); }
@@ -83,12 +82,12 @@ const actors::node_members& networked_cluster::committed_members() const {
     const auto& entry = *log[next_member_entry_];
     auto write = decode_node_request(entry);
     if (!write) {
-      member_replay_->apply_bookkeeping(entry);
+      member_replay_->apply_control_entry(entry);
       continue;
     }
-    if (!write->is_admin())
+    if (!write->admin.value)
       write->command = {"DEL", "k"};
-    member_replay_->apply_in_order(*write, {entry.index, entry.term, entry.time, write->id});
+    member_replay_->apply_write(*write, entry);
   }
   return member_replay_->members();
 }
@@ -96,7 +95,8 @@ const actors::node_members& networked_cluster::committed_members() const {
 bool networked_cluster::has_converged() const {
   auto remaining = ids();
   std::erase_if(remaining, [this](replica_id id) { return runs_nodes() && has_left(id); });
-  return have_converged(remaining);
+  return have_converged(remaining) &&
+         std::ranges::none_of(remaining, [this](replica_id id) { return is_router_busy(id); });
 }
 
 // ---- calls
@@ -112,29 +112,31 @@ replica_id networked_cluster::add_node(replica_id namesake) {
   return id;
 }
 
-std::shared_ptr<const networked_cluster::admin_result>
-networked_cluster::submit_admin(replica_id at, command cmd, call_name call) {
+std::shared_ptr<const networked_cluster::admin_call>
+networked_cluster::submit_admin(replica_id at, actors::submission request, call_name call,
+                                std::shared_ptr<admin_call> result) {
   require_nodes("this call", call);
   controlled_node(at, call);
   if (!is_alive(at))
     throw_usage_error(call, fmt::format("{} is down, so nothing can be submitted there", to_string(at)));
-  return node_at(at)->submit_admin(std::move(cmd));
+  node_at(at)->submit_admin(std::move(request), result);
+  return result;
 }
 
 /// A node answers at its timeout, unless it is paused.
-networked_cluster::admin_result networked_cluster::await(const std::shared_ptr<const admin_result>& result,
-                                                         call_name call) {
+networked_cluster::admin_call networked_cluster::await(const std::shared_ptr<const admin_call>& result,
+                                                       call_name call) {
   if (run_until([&] { return result->reply.has_value(); },
                 deadline_after(request_timeout_ + default_timeout, call)))
     return *result;
   return {reply{outcome::unknown, "the node has not answered"}};
 }
 
-std::shared_ptr<const networked_cluster::admin_result>
+std::shared_ptr<const networked_cluster::admin_call>
 networked_cluster::begin_removal(replica_id at, replica_id member, call_name call) {
   require_nodes("this call", call);
   find(member, call);
-  return submit_admin(at, {remove_member_command, machines_[member.value].name}, call);
+  return submit_admin(at, {.admin = troupe::remove_member{machines_[member.value].name}}, call);
 }
 
 reply networked_cluster::remove_member(replica_id at, replica_id member) {
@@ -142,7 +144,8 @@ reply networked_cluster::remove_member(replica_id at, replica_id member) {
 }
 
 state_comparison networked_cluster::compare_states(replica_id at) {
-  auto [answer, comparison] = await(submit_admin(at, {compare_states_command}, "compare_states"));
+  auto [answer, comparison, unused] =
+      await(submit_admin(at, {.admin = troupe::compare_states{}}, "compare_states"));
   if (answer->outcome != outcome::ok)
     comparison.problem = std::move(answer->value);
   return comparison;

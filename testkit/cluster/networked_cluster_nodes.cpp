@@ -1,8 +1,10 @@
 // What a networked_cluster does if it runs nodes.
 
+#include "protocol/node_entries.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
 #include "testkit/cluster/simulated_node.hpp"
+#include "testkit/cluster/throwing_store.hpp"
 
 #include <algorithm>
 
@@ -16,11 +18,11 @@ void require_course(bool is_needed, std::string_view what, call_name call) {
 }
 
 /// An exception counts as an empty reply here. `check_machine` reports it, and says more.
-actors::node_sessions::verdict replayed_verdict(actors::exactly_once& state, const node_request& write,
+actors::node_sessions::verdict replayed_verdict(actors::node_state& state, const node_request& write,
                                                 const raft::entry& entry) try {
-  return state.apply_in_order(write, {entry.index, entry.term, entry.time, write.id});
+  return state.apply_write(write, entry);
 } catch (...) {
-  state.nodes().record(*write.sequence, "");
+  state.sessions().record(*write.sequence, "");
   return actors::node_sessions::verdict::execute;
 }
 
@@ -84,6 +86,8 @@ cluster_setup networked_cluster::for_nodes(cluster_setup options) {
   check_duration("the time", options.max_call_time, std::chrono::milliseconds(1), max_delay,
                  "option max_call_time");
   options.durable = true;
+  if (options.restored)
+    prepare_restore(options);
   return options;
 }
 
@@ -182,6 +186,19 @@ void networked_cluster::reset_connections(replica_id id) {
   }
 }
 
+void networked_cluster::set_call_times(replica_id id, call_times times) {
+  require_nodes("state machines that take time");
+  controlled_node(id);
+  for (const auto time : {times.apply, times.read, times.load})
+    check_duration("a time", time, {}, max_delay);
+  if (std::exchange(machines_[id.value].times, times) == times)
+    return;
+  let_routers_take_time();
+  trace_note("fault",
+             fmt::format("{}: an apply takes {:g} s, a read {:g} s and a load {:g} s", traced_name(id),
+                         in_seconds(times.apply), in_seconds(times.read), in_seconds(times.load)));
+}
+
 void networked_cluster::silence_connections(replica_id id, bool inbound) {
   require_nodes("connections");
   controlled_node(id);
@@ -191,6 +208,8 @@ void networked_cluster::silence_connections(replica_id id, bool inbound) {
     node->silence_connections(inbound);
   }
 }
+
+std::size_t networked_cluster::requests_queued_twice() const { return medium_->requests_queued_twice; }
 
 // ---- requests
 
@@ -254,13 +273,22 @@ void networked_cluster::trace_submission(request_number number, const std::strin
   request_records_[mid] = trace::current;
 }
 
+bool networked_cluster::throws_on_purpose() const {
+  return dynamic_cast<throwing_store*>(initial_state_.get()) != nullptr;
+}
+
+bool networked_cluster::has_custom_state() const {
+  const auto& machine = *initial_state_;
+  return typeid(machine) != typeid(actors::key_value_store) && !throws_on_purpose();
+}
+
 void networked_cluster::complete(request_number number, reply result) {
   auto& tracked = requests_[number];
   submitters_[number] = member_of(tracked.last_target); // it may have had no id at the submission
   tracked.outcome = result.outcome;
   if (result.outcome != outcome::ok) {
     tracked.problem = std::move(result.value);
-    if (tracked.problem.starts_with(read_has_thrown))
+    if (tracked.problem.starts_with(read_has_thrown) && !throws_on_purpose())
       add_violation(fmt::format("state machine does not throw: {}: {}", printable(to_string(tracked.command)),
                                 tracked.problem.substr(read_has_thrown.size())));
     return;
@@ -278,7 +306,7 @@ void networked_cluster::complete(request_number number, reply result) {
 }
 
 void networked_cluster::abandon(request_number number) {
-  complete(number, {outcome::unknown, "the node has crashed"});
+  complete(number, {outcome::unknown, std::string(node_has_crashed)});
 }
 
 std::optional<std::string> networked_cluster::execute_at_node(const command& cmd, instant deadline,
@@ -303,14 +331,14 @@ std::vector<raft::entry_ptr> networked_cluster::executed_log() const {
   auto log = committed();
   if (!runs_nodes())
     return log;
-  actors::exactly_once replayed(settings().make_state);
+  actors::node_state replayed(settings().make_state);
   replayed.set_founders(founders());
   for (auto& entry : log) {
     if (!entry)
       continue;
     const auto write = decode_node_request(*entry);
     if (!write)
-      replayed.apply_bookkeeping(*entry);
+      replayed.apply_control_entry(*entry);
     if (!write || !write->sequence)
       continue;
     if (replayed_verdict(replayed, *write, *entry) != actors::node_sessions::verdict::execute)

@@ -48,7 +48,8 @@ class replica_cluster : public virtual_cluster {
   /// Schedules a delivery. The message is lost if the replica is down at that time, or if it is paused and
   /// its socket buffer is full.
   void deliver(replica_id to, std::string bytes, instant when);
-  /// Steps the clocks that timestamp entries forward, also those of later starts. No timeout notices that.
+  /// Steps the clocks that timestamp entries forward, also those of later starts, and the wall clocks of
+  /// nodes with them. No timeout notices that.
   void advance_log_clocks(std::chrono::milliseconds amount);
 
   // ---- inspection, between steps. These throw unless the replica is running.
@@ -57,8 +58,8 @@ class replica_cluster : public virtual_cluster {
   const actors::router& router(replica_id id, call_name call = "router") const {
     return running_node(id, call).inspect<actors::router>(actors::actor_kind::router);
   }
-  /// The state machine, including the cached replies for deduplication.
-  actors::exactly_once& state(replica_id id) const { return router(id, "state").state(); }
+  /// The state machine, including what recognizes duplicates.
+  actors::wrapped_state& state(replica_id id) const { return router(id, "state").state(); }
   /// Reads a key from the replica's local state; "" if it is missing. Throws if `GET` is not a read.
   std::string value(replica_id id, std::string_view key) const;
 
@@ -71,9 +72,10 @@ class replica_cluster : public virtual_cluster {
   static message_labels labels_of(std::string_view bytes);
   void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
-  /// Each process must call these two.
-  void on_replica_started(actors::replica& replica) const;
-  void check_idle(const virtual_node& node, const actors::replica& replica) const;
+  /// The sum of the steps of `advance_log_clocks`.
+  std::chrono::milliseconds log_clock_steps() const { return log_clock_steps_; }
+  /// Each process must call it.
+  void check_idle(const virtual_node& node, const actors::actor_group& replica) const;
 
  private:
   class transport;

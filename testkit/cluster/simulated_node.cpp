@@ -1,89 +1,107 @@
 #include "testkit/cluster/simulated_node.hpp"
 
 #include "actors/disk/metadata_file.hpp"
+#include "actors/node/problems.hpp"
 
 #include <utility>
 
 namespace troupe::testkit {
 
 networked_cluster::simulated_node::simulated_node(networked_cluster& cluster, virtual_node& machine)
-    : cluster_(cluster), machine_(machine), runtime_(make_setup(), *machine.storage.disk, *this) {
+    : cluster_(cluster), host_(machine), runtime_(make_setup(), *machine.storage.disk, *this) {
   runtime_.start();
-  if (actors())
-    cluster_.on_replica_started(*actors());
 }
 
 networked_cluster::simulated_node::~simulated_node() {
-  const bool has_power = !machine_.storage.disk->is_interrupted();
+  const bool has_power = !host_.storage.disk->is_interrupted();
   for (const auto& end : ends_)
     if (const auto open = end.lock())
       open->close(has_power);
   for (const auto& [ticket, number] : pending_)
     cluster_.abandon(number);
   for (const auto& [ticket, result] : pending_admin_)
-    result->reply = {outcome::unknown, "the node has crashed"};
+    result->reply = result->reply.value_or(reply{outcome::unknown, std::string(node_has_crashed)});
 }
 
 actors::node_runtime_setup networked_cluster::simulated_node::make_setup() {
-  return {.identity = cluster_.identity_of(machine_.id),
+  return {.identity = cluster_.identity_of(host_.id),
           .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
           .raft_thread = cluster_.scheduler(),
           .router_thread = cluster_.scheduler(),
           .make_state = cluster_.settings().make_state,
-          .host = cluster_.make_host(machine_),
+          .host = make_host(),
           .raft = cluster_.next_raft_options(),
           .router = cluster_.settings().router,
           .max_call_time = cluster_.max_call_time_,
           .founding_delay = cluster_.founding_delay_,
-          .after_step = [this](const raft::core& core, const raft::effects& effects) {
-            cluster_.after_step(machine_, core, effects);
-          }};
+          .after_step = [this](const raft::core& core,
+                               const raft::effects& effects) { cluster_.after_step(host_, core, effects); },
+          .after_call = [this](actors::state_call kind) { take_time(kind); }};
+} // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the result owns the host's clock
+
+/// To a node, a step of the log clocks looks as if all machines had been suspended.
+actors::host networked_cluster::simulated_node::make_host() {
+  auto services = cluster_.make_host(host_);
+  services.wall_clock = [this, unstepped = services.wall_clock] {
+    return wall_time{unstepped().ms + cluster_.log_clock_steps().count()};
+  };
+  services.boot_clock = [this] { return now() + cluster_.log_clock_steps(); };
+  return services;
+}
+
+void networked_cluster::simulated_node::take_time(actors::state_call kind) {
+  const auto& times = cluster_.machines_[host_.id.value].times;
+  const auto time = kind == actors::state_call::apply  ? times.apply
+                    : kind == actors::state_call::read ? times.read
+                                                       : times.load;
+  if (time > duration::zero())
+    cluster_.keep_router_busy(host_, time);
 }
 
 std::uint64_t networked_cluster::simulated_node::checksum() const {
-  return troupe::checksum(runtime_.replica()->router().state());
+  return troupe::checksum(runtime_.actors()->inspect<actors::router>(actors::actor_kind::router).state());
 }
 
 void networked_cluster::simulated_node::on_idle() {
   if (actors())
-    cluster_.check_idle(machine_, *actors());
+    cluster_.check_idle(host_, *actors());
 }
 
 // ---- input
 
 void networked_cluster::simulated_node::input(std::function<void()> action) {
-  if (machine_.is_suspended(node_thread::raft) || !queued_input_.empty())
+  if (host_.is_suspended(node_thread::raft) || !queued_input_.empty())
     queued_input_.emplace_back(std::move(action), trace::current);
   else
     run(action);
 }
 
 void networked_cluster::simulated_node::run(const std::function<void()>& action) {
-  if (!machine_.is_alive)
+  if (!host_.is_alive)
     return;
   const bool was_founding = actors() == nullptr;
   {
     const caller_scope scope(cluster_, caller::actor);
     action();
   }
-  if (was_founding && actors()) {
-    cluster_.on_replica_started(*actors());
-    cluster_.on_actors_started(machine_);
-  }
+  if (was_founding && actors())
+    cluster_.on_actors_started(host_);
 }
 
 void networked_cluster::simulated_node::read_queued_input() {
-  for (; !machine_.is_suspended(node_thread::raft) && !queued_input_.empty(); queued_input_.pop_front()) {
+  for (; !host_.is_suspended(node_thread::raft) && !queued_input_.empty(); queued_input_.pop_front()) {
     const trace::context_scope arrival(queued_input_.front().second);
     run(queued_input_.front().first);
   }
+  if (has_unannounced_status_)
+    cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });
   cluster_.run_until_idle(); // last, because the node may crash meanwhile, which destroys this object
 }
 
 void networked_cluster::simulated_node::schedule(duration delay, std::function<void()> action) {
   const trace::context_scope unrelated({});
-  cluster_.schedule_for(machine_.id,
-                        std::max(machine_.clock.from_local(now() + delay), cluster_.now() + delay / 100),
+  cluster_.schedule_for(host_.id,
+                        std::max(host_.clock.from_local(now() + delay), cluster_.now() + delay / 100),
                         [this, due = std::move(action)] { input(due); });
 }
 
@@ -101,14 +119,18 @@ std::string networked_cluster::simulated_node::submit(request_number number) {
   return mid;
 }
 
-std::shared_ptr<const networked_cluster::admin_result>
-networked_cluster::simulated_node::submit_admin(command cmd) {
-  pass_on({++last_ticket_, std::move(cmd), false, now() + cluster_.request_timeout_, {}, {true}});
-  return pending_admin_[last_ticket_] = std::make_shared<admin_result>();
+void networked_cluster::simulated_node::submit_admin(actors::submission request,
+                                                     std::shared_ptr<admin_call> result) {
+  request.ticket = ++last_ticket_;
+  request.deadline = now() + cluster_.request_timeout_;
+  pending_admin_[request.ticket] = std::move(result);
+  if (request.task)
+    tasks_[request.ticket] = request.task;
+  pass_on(std::move(request));
 }
 
 void networked_cluster::simulated_node::pass_on(actors::submission request) {
-  cluster_.schedule_for(machine_.id, cluster_.now(),
+  cluster_.schedule_for(host_.id, cluster_.now(),
                         [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
 }
 
@@ -119,46 +141,66 @@ void networked_cluster::simulated_node::on_comparison(actors::request_ticket tic
 }
 
 void networked_cluster::simulated_node::on_reply(actors::request_ticket ticket, reply result) {
-  if (!machine_.is_alive)
+  if (!host_.is_alive)
     return;
+  if (const auto task = tasks_.extract(ticket); task && !task.mapped()->claim())
+    return; // the router has begun it, and answers
   if (const auto found = pending_.extract(ticket))
     cluster_.complete(found.mapped(), std::move(result));
   else if (const auto admin = pending_admin_.extract(ticket))
     admin.mapped()->reply = std::move(result);
   else
-    cluster_.add_violation(fmt::format("one reply per request: {} has answered {} again",
-                                       to_string(machine_.id), runtime_.id_of(ticket).mid));
+    cluster_.add_violation(fmt::format("one reply per request: {} has answered {} again", to_string(host_.id),
+                                       runtime_.id_of(ticket).mid));
+}
+
+/// The callback runs outside the actors, so that it may use the cluster.
+void networked_cluster::simulated_node::on_status(const node_status& status) {
+  if (!cluster_.on_status_ || std::exchange(announced_, actors::without_indexes(status)) == announced_)
+    return;
+  cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });
+}
+
+void networked_cluster::simulated_node::announce_status() {
+  has_unannounced_status_ = host_.paused;
+  if (const auto callback = cluster_.on_status_; callback && !host_.paused)
+    callback(host_.id, node_status(status()));
 }
 
 // ---- the machine
 
 actors::storage& networked_cluster::simulated_node::open_log(const disk::log_identity& identity) {
-  cluster_.on_has_id(machine_, identity);
-  if (!disk::file_exists(*machine_.storage.disk,
+  cluster_.on_has_id(host_, identity);
+  if (!disk::file_exists(*host_.storage.disk,
                          disk::identity_name)) // a virtual_log would create it only later
-    disk::disk_log(*machine_.storage.disk, identity, small_segments).take_recovered_state();
-  return cluster_.open_log(machine_, identity.cluster_name);
+    disk::disk_log(*host_.storage.disk, identity, small_segments).take_recovered_state();
+  return cluster_.open_log(host_, identity.cluster_name);
+}
+
+void networked_cluster::simulated_node::trace_change(const std::string& line) {
+  if (auto* const recorder = cluster_.recorder())
+    recorder->record_event("members", to_string(host_.member), line, cluster_.now());
 }
 
 void networked_cluster::simulated_node::on_sending(replica_id to, const peer_message& message) {
-  if (machine_.is_alive)
-    cluster_.check_message(machine_, to, message);
+  if (host_.is_alive)
+    cluster_.check_message(host_, to, message);
 }
 
 void networked_cluster::simulated_node::on_receiving(const actors::peer_events& events) {
   for (const auto& event : events.list)
     if (const auto* const received = std::get_if<raft::received>(&event))
-      cluster_.stickiness_checker().on_receive(machine_.member, *received);
+      cluster_.stickiness_checker().on_receive(host_.member, *received);
     else if (const auto* const closed = std::get_if<raft::connection_closed>(&event))
-      cluster_.stickiness_checker().on_connection_closed(machine_.member, closed->peer);
+      cluster_.stickiness_checker().on_connection_closed(host_.member, closed->peer);
 }
 
 // ---- connections
 
 /// Takes a round trip, or fails after a second if the link is cut.
-void networked_cluster::simulated_node::dial(const actors::endpoint& peer) {
+void networked_cluster::simulated_node::dial(const actors::endpoint& peer, const actors::dial_hints&) {
   const auto& links = cluster_.network_;
-  const auto self = machine_.id, other = cluster_.machine_at(peer.address);
+  const auto self = host_.id, other = cluster_.machine_at(peer.address);
   if (links.is_cut(self, other) || links.is_cut(other, self))
     return schedule(std::chrono::seconds(1),
                     [this, peer] { runtime_.peers().on_dial_failed(peer, "timed out"); });
@@ -172,7 +214,7 @@ void networked_cluster::simulated_node::finish_dial(const actors::endpoint& peer
   if (!remote)
     return runtime_.peers().on_dial_failed(peer, "Connection refused");
   const auto own_end = make_end(other);
-  const auto remote_end = remote->make_end(machine_.id);
+  const auto remote_end = remote->make_end(host_.id);
   virtual_connection::join(own_end, remote_end);
   cluster_.schedule_for(other, cluster_.now(), [remote, remote_end] {
     remote->input([remote, remote_end] { remote->runtime_.peers().on_accepted(remote_end); });
@@ -183,10 +225,9 @@ void networked_cluster::simulated_node::finish_dial(const actors::endpoint& peer
 /// The destructor closes the result, which then no longer refers to this object.
 std::shared_ptr<virtual_connection> networked_cluster::simulated_node::make_end(replica_id remote) {
   std::erase_if(ends_, [](const auto& end) { return end.expired() || end.lock()->is_closed(); });
-  auto end =
-      std::make_shared<virtual_connection>(*cluster_.medium_, machine_.id, remote, [this](auto action) {
-        input([this, due = std::move(action)] { due(runtime_.peers()); });
-      });
+  auto end = std::make_shared<virtual_connection>(*cluster_.medium_, host_.id, remote, [this](auto action) {
+    input([this, due = std::move(action)] { due(runtime_.peers()); });
+  });
   ends_.push_back(end);
   return end;
 }

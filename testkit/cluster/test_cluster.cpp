@@ -82,6 +82,8 @@ void test_cluster::restore_disk(replica_id id, const disk_copy& copy) {
   cluster_->restore_disk(id, copy->copy());
 }
 
+void test_cluster::set_call_times(replica_id id, call_times times) { cluster_->set_call_times(id, times); }
+
 void test_cluster::set_clock_rate(replica_id id, std::int64_t rate) { cluster_->set_clock_rate(id, rate); }
 void test_cluster::advance_clock(replica_id id, duration amount) { cluster_->advance_clock(id, amount); }
 void test_cluster::set_clock_skew(replica_id id, std::chrono::milliseconds skew) {
@@ -101,6 +103,18 @@ reply test_cluster::remove_member(replica_id at, replica_id member) {
 }
 state_comparison test_cluster::compare_states(replica_id at) { return cluster_->compare_states(at); }
 loaded_state test_cluster::load_directory(replica_id id) { return cluster_->load_directory(id); }
+
+reply test_cluster::transfer_leadership(replica_id at, std::string_view to) {
+  return *cluster_->await(cluster_->begin_transfer(at, to)).reply;
+}
+reply test_cluster::with_state(replica_id at, state_function function, freshness wanted) {
+  return cluster_->with_state(at, std::move(function), wanted);
+}
+reply test_cluster::backup(replica_id at, const std::string& file) { return cluster_->backup(at, file); }
+loaded_state test_cluster::load_backup(const std::string& file) const { return cluster_->load_backup(file); }
+void test_cluster::on_status(std::function<void(replica_id, const node_status&)> callback) {
+  cluster_->on_status(std::move(callback));
+}
 
 const std::vector<replica_id>& test_cluster::ids() const { return cluster_->ids(); }
 std::optional<replica_id> test_cluster::leader() const { return cluster_->leader(); }

@@ -42,12 +42,21 @@ class virtual_disk;
 /// What the replicas of a cluster are.
 enum class wire_format {
   /// Each is a `troupe::node`, with its Raft options and its disk, on connections like TCP's. A request is
-  /// submitted at a node, which passes it on to the leader.
+  /// submitted at a node, which passes a write on to the leader, and executes a read itself.
   node,
   /// Each is a troupe-replica. Its JSON carries only UTF-8, in datagrams of limited size, and no log time.
   /// Its
   /// clients are remote, and follow redirects.
   course_json,
+};
+
+/// How much virtual time each call of a node's state machine takes. Meanwhile, the node executes nothing
+/// else, but its Raft goes on. Each time is from 0 to one day.
+struct call_times {
+  duration apply{0};
+  duration read{0};
+  duration load{0}; ///< of a whole snapshot
+  bool operator==(const call_times&) const = default;
 };
 
 /// The configuration of a `test_cluster`. No timeout or latency may be negative, or longer than a day. Nodes
@@ -79,6 +88,10 @@ struct cluster_options {
   /// Only for nodes; see `node_options`.
   duration timeout = std::chrono::seconds(10);
   duration max_call_time = std::chrono::seconds(10);
+  /// Only for nodes. `troupe::restore` writes this state to the first, and the others join it while the
+  /// cluster runs. It consumes the state. The checks need an entry for each index, so that must be below a
+  /// million.
+  std::shared_ptr<loaded_state> restored{};
 };
 
 /// When the client of a course replica repeats a request. Replicas apply it only once, unless so many writes
@@ -261,6 +274,11 @@ class test_cluster {
   /// replica is running, or if the copy is null, damaged or that of another id.
   void restore_disk(replica_id id, const disk_copy& copy);
 
+  // ---- state machines
+
+  /// Makes the calls of a node's state machine take time, also after a restart. Throws for course replicas.
+  void set_call_times(replica_id id, call_times times);
+
   // ---- clocks
 
   /// Sets the rate of a replica's clock, in millionths of the true rate. Timers that are already set keep
@@ -269,7 +287,7 @@ class test_cluster {
   /// Steps a replica's clock forward, and fires the timeouts that expire. Throws if `amount` is negative, or
   /// takes the clock beyond 50 years.
   void advance_clock(replica_id id, duration amount);
-  /// Sets how far a machine's wall clock is ahead. The replica reads it when it starts. Throws if `skew`
+  /// Sets how far a machine's wall clock is ahead. Call it again to correct that. Throws if `skew`
   /// exceeds 50 years in either direction.
   void set_clock_skew(replica_id id, std::chrono::milliseconds skew);
 
@@ -297,6 +315,21 @@ class test_cluster {
   state_comparison compare_states(replica_id at);
   /// Does what `troupe::load_directory` does. Throws unless the node is down.
   loaded_state load_directory(replica_id id);
+
+  // ---- operating nodes. These throw for course replicas. The first three run until they have the result of
+  // the same call of `troupe::node`, and throw if `at` is down.
+
+  /// @param to  a node's name, which is its id as text
+  reply transfer_leadership(replica_id at, std::string_view to = {});
+  /// The function must not control the cluster.
+  reply with_state(replica_id at, state_function function, freshness wanted = freshness::linearizable);
+  /// Writes a real file, for the application "test". `verify` checks its contents against the log.
+  reply backup(replica_id at, const std::string& file);
+  /// Does what `troupe::load_backup` does.
+  loaded_state load_backup(const std::string& file) const;
+  /// Sets the `on_status` of all nodes, which gets each change from now on, and may use the cluster. A node
+  /// that is paused calls it later, and one that has crashed no more.
+  void on_status(std::function<void(replica_id, const node_status&)> callback);
 
   // ---- inspection
 

@@ -305,6 +305,8 @@ class virtual_cluster {
   /// early, if the process has ended: the router must then finish its message.
   /// Precondition: `routers_take_time` is set.
   bool keep_router_busy(virtual_node& node, duration length);
+  /// Sets the option `routers_take_time`.
+  void let_routers_take_time() { options_.routers_take_time = true; }
   /// Adds a machine that is down, and has an empty disk. Throws if there are 21.
   virtual_node& add_machine(call_name call = {});
   /// Gives the node another id in Raft, under which it has stored nothing yet.

@@ -50,9 +50,13 @@ std::size_t virtual_connection::send(const actors::frames::frame& message) {
   const auto size = bytes.size();
   if (is_closed() || is_reset_ || !medium_.cluster.is_alive(own_))
     return size;
+  const auto* const node = std::get_if<actors::frames::for_node>(&message);
+  const auto* const request = node ? std::get_if<node_request>(&node->message) : nullptr;
+  if (request && std::ranges::find(queue_, request->id.mid, &queued_frame::mid) != queue_.end())
+    ++medium_.requests_queued_twice;
   queued_bytes_ += size;
-  queue_.push_back(
-      {std::make_shared<const std::string>(std::move(bytes)), traced_type(message), trace::current});
+  queue_.push_back({std::make_shared<const std::string>(std::move(bytes)), traced_type(message),
+                    trace::current, request ? request->id.mid : ""});
   transmit();
   return size;
 }
@@ -72,7 +76,7 @@ void virtual_connection::transmit_at(instant when) {
 
 /// Returns false if the network has lost it.
 bool virtual_connection::transmit_piece() {
-  const auto [frame, type, cause] = queue_.front();
+  const auto [frame, type, cause, mid] = queue_.front();
   const trace::context_scope trace_scope(cause); // the send is the cause of this delivery only
   const auto now = medium_.cluster.now();
   const auto bandwidth = medium_.network.quality(own_, remote_).bandwidth;
@@ -97,12 +101,20 @@ bool virtual_connection::transmit_piece() {
   }
   if (!is_silent_)
     medium_.cluster.schedule_at(last_arrival_, [&medium = medium_, from = own_, to = remote_,
-                                                receiver = other_end_, label = type, bytes = piece.size(),
-                                                partial = sent_of_first_, whole = is_last ? frame : nullptr] {
+                                                sender = weak_from_this(), receiver = other_end_,
+                                                label = type, bytes = piece.size(), partial = sent_of_first_,
+                                                whole = is_last ? frame : nullptr] {
       if (const auto end = receiver.lock(); end && !end->is_closed() && !end->is_reset_)
         end->receive(bytes, partial, whole);
       else if (whole)
         medium.trace(from, to, label, whole->size(), medium.cluster.is_alive(to) ? "lost" : "dead", never);
+      // A machine that runs answers with a reset if it no longer has the connection.
+      if (const auto end = receiver.lock();
+          (!end || end->is_closed()) && medium.cluster.is_alive(to) && !medium.network.is_cut(to, from))
+        medium.cluster.schedule_at(medium.cluster.now() + medium.network.quality(to, from).delay, [sender] {
+          if (const auto remaining = sender.lock())
+            remaining->report_closed();
+        });
     });
   if (bandwidth > 0)
     transmit_at(now + duration(static_cast<std::int64_t>(piece.size() * 1'000'000'000U / bandwidth)));

@@ -18,6 +18,7 @@ struct connection_medium {
   std::function<void(replica_id from, replica_id to, std::string_view type, std::size_t bytes,
                      std::string_view status, instant arrival)>
       trace;
+  mutable std::size_t requests_queued_twice = 0;
 };
 
 /// One end of a connection.
@@ -35,6 +36,10 @@ class virtual_connection final : public actors::connection,
   std::size_t send(const actors::frames::frame& message) override;
   std::size_t queued_bytes() const override { return queued_bytes_; }
   void close() override { close(true); }
+  void abort() override {
+    reset();
+    close(false);
+  }
   std::string remote_host() const override { return to_string(remote_); }
   std::optional<std::string> certificate_name() const override { return std::nullopt; }
 
@@ -57,6 +62,7 @@ class virtual_connection final : public actors::connection,
     std::shared_ptr<const std::string> bytes;
     std::string_view type; ///< empty if a trace does not show it
     trace::context cause;
+    std::string mid; ///< empty unless it is a request
   };
 
   void transmit();

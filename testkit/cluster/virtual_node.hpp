@@ -78,6 +78,8 @@ struct virtual_node {
 
   /// Null if the node is down, is being started, or runs without Raft.
   actors::actor_group* actors() const { return process ? process->actors() : nullptr; }
+  /// Whether the state machine may lack committed entries although no actor is runnable.
+  bool is_router_held() const { return busy_router || is_suspended(node_thread::router); }
   bool is_suspended(node_thread thread) const { return paused || stalled.contains(thread); }
 };
 

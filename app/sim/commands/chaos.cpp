@@ -35,6 +35,8 @@ void check_faults(const in_process_chaos& given) {
                                     list_faults(testkit::chaos::node_target())));
     if (given.runs_nodes)
       continue;
+    if (is_node_only(kind))
+      throw usage_error(fmt::format("--faults {} requires --node", name));
     if (is_server_only(kind))
       throw app::server_tools_error("--faults " + name, "chaos");
     if ((kind == fault_kind::disk_error || kind == fault_kind::small_disk) && !given.durable)
@@ -119,7 +121,8 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
       .add_flag("--node", parsed->runs_nodes,
                 "Run the replicas as troupe::node does: on connections, with disks, and with requests that "
                 "are submitted "
-                "at any node. Adds the faults stall, reconnect and silence")
+                "at any node. Adds the faults stall, reconnect, silence, clock-jump, startup-clock, "
+                "slow-machine and backup")
       ->excludes("--replica")
       ->excludes("--replication");
   command.add_flag_callback("--server", [] { throw app::server_tools_error("--server", "chaos"); })

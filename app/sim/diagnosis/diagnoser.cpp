@@ -5,6 +5,7 @@
 #include "app/sim/reports/terminal.hpp"
 #include "app/sim/runs/process_reruns.hpp"
 #include "app/sim/system/parallel.hpp"
+#include "protocol/quote.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -153,6 +154,8 @@ class diagnoser {
       settings.make_adversary = [=, this, &item, known = settings_.protocol] {
         return item.make_provoker(known, options_.transport, seed, *log);
       };
+    if (item.kind == purpose::survey || item.kind == purpose::calibration)
+      end_at_storm(item, settings);
     auto outcome =
         must_stop() ? std::nullopt : execute(plan, item.is_course() ? with_early_end(settings) : settings);
     if (!outcome) {
@@ -162,6 +165,30 @@ class diagnoser {
     for (auto& step : log->steps)
       step.first = {step.first - outcome->recording.start()};
     return played_run{std::move(*outcome), *log, std::move(settings)};
+  }
+
+  /// A storm shows nothing new after its first messages, and would take minutes to reach the limit of a run.
+  void end_at_storm(const experiment& item, process_settings& settings) {
+    static constexpr std::uint64_t min_messages = 20'000, per_replica_and_second = 2'000;
+    const auto elapsed = std::make_shared<duration>();
+    settings.is_cancelled = [this, elapsed](duration time) {
+      *elapsed = time;
+      return is_out_of_time();
+    };
+    settings.is_cut_short = [this, elapsed, &item](const course::scenario& scenario,
+                                                   const course::run_stats& stats) {
+      const auto seconds =
+          static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::seconds>(*elapsed).count());
+      if (stats.total_msgs < std::max(min_messages, seconds * scenario.replicas * per_replica_and_second))
+        return false;
+      const auto commonest =
+          std::ranges::max_element(stats.msgs_by_type, {}, [](const auto& type) { return type.second; });
+      if (const std::lock_guard lock(mutex_); !std::exchange(has_reported_storm_, true))
+        console_.line(fmt::format(
+            "{} is cut short: the replicas flood each other, with {} messages in {} s, most often {}",
+            item.name, stats.total_msgs, seconds, printable(commonest->first)));
+      return true;
+    };
   }
 
   /// Cuts a scenario short at the time limit, or in a futile loop of retries. Other runs are abandoned at the
@@ -202,6 +229,7 @@ class diagnoser {
       if (run && item.is_course() && run->outcome.result.stats.first_failure)
         console_.line(
             fmt::format("{} failed: {}", item.name, to_string(*run->outcome.result.stats.first_failure)));
+      progress(fmt::format("recognizing the protocol: {} has ended", item.name));
       if (run)
         kept_.emplace(&item, std::move(*run));
       return true;
@@ -407,6 +435,7 @@ class diagnoser {
   std::atomic<std::size_t> planned_ = 0;
   terminal console_{0};
   std::mutex mutex_; ///< guards the members below while runs are played
+  bool has_reported_storm_ = false;
   std::chrono::steady_clock::time_point next_line_;
   diagnosis_report report_;
   std::map<const experiment*, played_run> kept_;

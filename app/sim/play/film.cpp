@@ -77,6 +77,8 @@ class camera {
                  out.member("time", event.time);
                  out.member("text", printable(event.text, 300) +
                                         (event.reason.empty() ? "" : ": " + event.reason + '.'));
+                 if (event.is_routine)
+                   out.member("is_routine", true);
                  if (!event.difference.empty())
                    out.member("difference", event.difference);
                });

@@ -194,9 +194,9 @@ class actor_run {
     publish_events();
     for (auto id : cluster_.ids())
       if (cluster_.running(id))
-        hash_.add(
-            'e', cluster_.now(), id,
-            fmt::format("{} {}", cluster_.core(id).commit_index().value, cluster_.state(id).checksum()));
+        hash_.add('e', cluster_.now(), id,
+                  fmt::format("{} {}", cluster_.core(id).commit_index().value,
+                              dynamic_cast<actors::exactly_once&>(cluster_.state(id)).checksum()));
     observer_.on_event(cluster_.now() - start_,
                        fmt::format("hash {:016x}, {} Raft steps", hash_.value(), cluster_.steps()));
   }

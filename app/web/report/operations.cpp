@@ -1,6 +1,7 @@
 #include "app/web/report/tables.hpp"
 #include "testkit/check/history/maelstrom_errors.hpp"
 #include "testkit/check/trace/client_attempts.hpp"
+#include "testkit/check/trace/delays.hpp"
 
 #include <algorithm>
 #include <map>
@@ -33,6 +34,7 @@ struct operation {
   std::int64_t linearization_row = -1;
   std::uint64_t index = 0; ///< log index, or 0 if it has no entry
   std::vector<std::pair<std::int64_t, step>> attempts;
+  trace::delay longest_delay{}; ///< of its last attempt
 };
 
 std::string arg_at(const trace::value& command, std::size_t index) {
@@ -62,8 +64,10 @@ class collector {
         on_network_event(record);
       if (record.kind != event_kind::message)
         continue;
-      for (const auto& request : trace::requests_in(record))
-        on_request(record, request);
+      for (const auto& request : record.type == "submitted" ? trace::parse(record.content)["list"].items
+                                                            : trace::requests_in(record))
+        if (record.type != "submitted" || !request["command"].items.empty()) // or it is administration
+          on_request(record, request);
       for (const auto& reply : trace::replies_in(record))
         on_reply(record, reply);
       if (record.type == "committed" && record.to == "router")
@@ -71,10 +75,22 @@ class collector {
     }
     if (tables_.is_foreign)
       return fold_retry_loops();
+    add_delays();
     return merge_retries();
   }
 
  private:
+  void add_delays() {
+    const trace::delay_finder finder(timeline_);
+    for (const auto& request : trace::answered_requests(timeline_)) {
+      auto& op = find_or_add(request.client, request.mid, request.began_at());
+      if (has_nodes_)
+        std::tie(op.call_time, op.return_time) = std::pair(request.began_at(), request.ended_at());
+      if (auto delays = finder.explain(request); !delays.empty())
+        op.longest_delay = std::move(delays.front());
+    }
+  }
+
   /// It is not known whether an attempt at a foreign replica took effect, so each stands alone. Only a long
   /// chain of immediate retries becomes one operation.
   std::vector<operation> fold_retry_loops() {
@@ -288,7 +304,8 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
       linearization_time{"op_linearization_time", true}, linearization_row{"op_linearization_row"},
       index{"op_index"}, outcome_column{"op_outcome"}, highlight{"op_highlight"},
       attempt_operation{"attempt_operation"}, attempt_row{"attempt_row"}, attempt_step{"attempt_step"},
-      mid_operation{"mid_operation"}, mid_text{"mid_text"};
+      mid_operation{"mid_operation"}, mid_text{"mid_text"}, delay{"op_delay", true},
+      delay_text{"op_delay_text"};
   const auto operations = collector(timeline, out).collect();
   for (std::size_t i = 0; i < operations.size(); ++i) {
     const auto& op = operations[i];
@@ -302,6 +319,8 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
     done.add(op.outcome == outcome::unanswered ? 0 : op.return_time - out.zero_ns);
     linearization_time.add(op.linearization_row < 0 ? 0 : op.linearization_time - out.zero_ns);
     linearization_row.add(op.linearization_row);
+    delay.add(op.longest_delay.ns);
+    delay_text.add(out.strings.intern(op.longest_delay.text));
     index.add(static_cast<std::int64_t>(op.index));
     outcome_column.add(static_cast<std::int64_t>(op.outcome));
     highlight.add(highlight_level(op, culprits, counterexample));
@@ -315,9 +334,26 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
       attempt_step.add(static_cast<std::int64_t>(attempt));
     }
   }
-  for (auto* col : {&client, &kind, &key, &written, &expected, &result, &call, &done, &linearization_time,
-                    &linearization_row, &index, &outcome_column, &highlight, &attempt_operation, &attempt_row,
-                    &attempt_step, &mid_operation, &mid_text})
+  for (auto* col : {&client,
+                    &kind,
+                    &key,
+                    &written,
+                    &expected,
+                    &result,
+                    &call,
+                    &done,
+                    &linearization_time,
+                    &linearization_row,
+                    &index,
+                    &outcome_column,
+                    &highlight,
+                    &attempt_operation,
+                    &attempt_row,
+                    &attempt_step,
+                    &mid_operation,
+                    &mid_text,
+                    &delay,
+                    &delay_text})
     out.columns.push_back(std::move(*col));
 }
 

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { text as readAll } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
+import { merged } from "../src/play/panels";
 import { stagesOf } from "../src/play/text";
 import { isInSight, openBrowser, openPage, text } from "./browser";
 import { withMouse } from "./mouse";
@@ -72,13 +73,36 @@ pageTest("a partition loses a write that was not acknowledged", async (page) => 
 });
 
 pageTest("figure 8 can be left for its case (e), and resumed", async (page) => {
-  await startLesson(page, 5, 5);
+  await startLesson(page, 6, 5);
   assert.equal(await page.locator('.entry:not(.committed):has-text("x=1")').count(), 4);
   await click(page, "#run");
   assert.match(await text(page, "#requests"), /ok, from 1committed/);
   await click(page, '#next:text("Return")', "#next", "#next");
   assert.equal(await page.locator('.entry:has-text("x=1")').count(), 0);
   assert.match(await save(page), /expect log 1 2 3 4 5: 1 3 5/);
+});
+
+pageTest("figure 7 shows the next indexes going back, and its main events stay in view on a projector", async (page) => {
+  await page.setViewportSize({ width: 1024, height: 768 });
+  await startLesson(page, 5, 1);
+  const nextIndexes = async () => (await page.locator(".row:not(.heading) .next-index").allTextContents()).join(" ").trim();
+  assert.equal(await nextIndexes(), "11 11 11 11 11 11");
+  await click(page, "#inspect-0");
+  assert.match(await text(page, "#messages"), /AppendEntries 11.*prevLogIndex=10 prevLogTerm=6/s);
+  await click(page, "#next", "#next");
+  assert.equal(await nextIndexes(), "10 5 12 12 8 7");
+  await click(page, "#next", "#next");
+  assert.equal(await nextIndexes(), "12 12 12 12 6 4");
+  await startLesson(page, 6, 7);
+  assert.ok(await isInSight(page, "#events li:nth-child(3)"));
+  assert.match((await page.locator("#events li").allTextContents()).slice(0, 3).join(), /Each of 1, 2, 3 and 4 discards its entries/);
+});
+
+test("equal events are merged as far as each replica's order allows", () => {
+  const merge = (...texts: string[]) => merged(texts.map((text) => ({ time: 0, text }))).map((event) => event.text);
+  assert.deepEqual(merge("1 follows", "1 stores", "2 follows", "2 stores"), ["Each of 1 and 2 follows", "Each of 1 and 2 stores"]);
+  assert.deepEqual(merge("1 stores", "2 discards", "2 stores"), ["2 discards", "Each of 1 and 2 stores"]);
+  assert.deepEqual(merge("1 stores", "1 commits", "2 discards", "2 stores"), ["1 stores", "1 commits", "2 discards", "2 stores"]);
 });
 
 pageTest("each step of each lesson has a caption, and can be saved", async (page) => {
@@ -89,8 +113,8 @@ pageTest("each step of each lesson has a caption, and can be saved", async (page
       assert.match(await text(page, "#caption"), /\(\d\/\d\)\. .{20}/);
       assert.ok(await page.isHidden("#error"));
     }
-    assert.equal(await page.isVisible("#violations"), lesson === 6);
-    assert.equal((await save(page)).includes('expect violation "linearizable reads"'), lesson === 6);
+    assert.equal(await page.isVisible("#violations"), lesson === 7);
+    assert.equal((await save(page)).includes('expect violation "linearizable reads"'), lesson === 7);
   }
 });
 
@@ -216,18 +240,18 @@ pageTest("the page draws votes, election timeouts, next and match indexes, and t
   assert.ok(timeouts[0] !== timeouts[1] && timeouts.every((seconds) => seconds >= 1 && seconds <= 1.6), String(timeouts));
   await startLesson(page, 2, 4);
   assert.deepEqual(await page.locator(".follower .match-index").allTextContents(), ["2", "1"]);
-  assert.deepEqual(await page.locator(".follower .next-index").allTextContents(), ["3", "3"]);
+  assert.deepEqual(await page.locator(".follower .next-index").allTextContents(), ["3", "2"]);
   const centre = async (selector: string) => page.locator(selector).last().evaluate((e) => Math.round(e.getBoundingClientRect().x + e.getBoundingClientRect().width / 2));
   assert.equal(await centre(".follower .match"), await centre(".follower .entry"));
-  await click(page, '#messages button:has-text("append entry 2")');
+  await click(page, '#messages button:has-text("AppendEntries 2")');
   assert.match(await text(page, "#fields"), /Entry 2 of term 1: put x=1/);
 });
 
 pageTest("the page draws snapshots, learners and removed replicas", async (page) => {
-  await startLesson(page, 7, 1);
-  assert.equal(await page.locator("#logs .follower .snapshot, #logs .leader .snapshot").count(), 2);
-  assert.match(await text(page, "#events"), /1 takes a snapshot up to index 2/);
   await startLesson(page, 8, 1);
+  assert.equal(await page.locator("#logs .follower .snapshot, #logs .leader .snapshot").count(), 2);
+  assert.match(await text(page, "#events"), /Each of 1 and 2 takes a snapshot up to index 2/);
+  await startLesson(page, 9, 1);
   assert.match(await text(page, "#replica-4.learner"), /learner/);
   await click(page, ...Array<string>(4).fill("#next"));
   assert.match(await text(page, "#replica-2.none"), /no member/);
@@ -335,7 +359,7 @@ test("an exported file plays the lessons, or a drill, without the program or a n
     await startLesson(page, i + 1, stagesOf(lesson).length - 1);
     assert.ok((await page.isHidden("#next")) && (await page.isHidden("#error")));
   }
-  await startLesson(page, 5, 5);
+  await startLesson(page, 6, 5);
   assert.match(await text(page, "#caption"), /Yet 1 does not commit it/);
   assert.match(await text(page, "#events"), /1 does not commit entry 2 yet: .*\(section 5.4.2\)/);
   await page.press("#slider", "Home");

@@ -13,7 +13,7 @@ const size = { width: 1366, height: 720 };
 
 const playground = await startPlayground();
 const lesson = await openPage(browser, playground.url, screen);
-await startLesson(lesson.page, 5, 5);
+await startLesson(lesson.page, 6, 5);
 await lesson.page.screenshot({ path: join(folder, "playground.png") });
 await playground.stop();
 
@@ -29,6 +29,11 @@ await opening.page.screenshot({ path: join(folder, "run.png") });
 const votes = `#from=${voted_s - 0.00032}&to=${voted_s + 0.000099}&at=${voted_s}&axis=events&expanded=${Number(vote.replica)}&event=${vote.id}`;
 const election = await openPage(browser, killed.url + votes, size);
 await election.page.screenshot({ path: join(folder, "election.png") });
+
+const refused = killed.records.find((r) => r.content?.message?.type === "pre_vote_request" && r.replica === "0000" && r.begin > crash.at)!;
+const refused_s = refused.begin / 1e9 - 1;
+const refusal = await openPage(browser, `${killed.url}#from=${refused_s - 0.00016}&to=${refused_s + 0.00016}&at=${refused_s}&event=${refused.id}`, { width: 1366, height: 620 });
+await refusal.page.screenshot({ path: join(folder, "refusal.png") });
 
 const violation = await openPage(browser, withWrongEntry(killed).url, size, "dark");
 await press(violation.page, "2");

@@ -126,7 +126,7 @@ function checkPut({ files, page, events, shown }: Reading): void {
   const put = page.operations.all.find((op) => op.kind === "SET" && op.outcome === Outcome.ok)!;
   const mid = put.mids.at(-1)!;
   assert.match(shown, new RegExp(`type=client_ok id={client=${put.client} MID=${mid}}`));
-  assert.match(shell(`troupe-trace explain ${mid} ${files}`), /causal path to client_ok/);
+  assert.match(shell(`troupe-trace explain --verbose ${mid} ${files}`), /causal path to client_ok/);
   assert.ok(events.some((e) => e.name === "send_reply client_ok" && e.args.content.reply.id.MID === mid));
   assert.ok(shell(`troupe-trace export --to history ${files} | tee history`).includes(`"${put.value}"`));
 }
@@ -136,7 +136,7 @@ function checkRedirect({ files, page, events, shown }: Reading): void {
   assert.equal(events.filter((e) => e.name === "send_reply client_redirect").length, redirects.length);
   assert.equal(page.operations.all.flatMap((op) => op.attempts).filter((a) => a.step === Step.redirected).length, redirects.length);
   const [, mid, leader] = redirects[0];
-  assert.match(shell(`troupe-trace explain ${mid} ${files}`), new RegExp(`causal path to client_redirect.*(causal path to client_ok|redirected to ${leader})`, "s"));
+  assert.match(shell(`troupe-trace explain --verbose ${mid} ${files}`), new RegExp(`causal path to client_redirect.*causal path to client_ok|redirected to ${leader}.*causal path to client_redirect`, "s"));
 }
 
 function checkPartition({ page, events, shown, stats }: Reading, source: Source): void {
@@ -180,7 +180,7 @@ for (const [name, source] of Object.entries(sources))
 test("explain follows a write from a follower's submit through the leader and back, also if the clocks differ", () => {
   const [, follower, mid] = /"id":\{"client":"(\w+)","MID":"([\w-]+)"\},"command":\["SET"/.exec(read(nodeFiles()[0]))!;
   for (const files of ["node.0*", onOtherMachines()]) {
-    const explained = shell(`troupe-trace explain ${mid} ${files}`);
+    const explained = shell(`troupe-trace explain --verbose ${mid} ${files}`);
     const [, leader] = /(\w{4})\/network +send_reply reply={type=client_ok/.exec(explained)!;
     const steps = [`${follower}/network +submitted`, `${leader}/network +from_node`, `${leader}/router +committed`, `${follower}/network +from_node`];
     assert.notEqual(leader, follower);

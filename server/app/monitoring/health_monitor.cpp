@@ -173,15 +173,9 @@ void health_monitor::check_disk_space() {
                      available / mebibyte, total / mebibyte, data_dir_));
 }
 
-/// Short-lived certificates are renewed routinely, by default after two thirds of their lifetime.
-void health_monitor::check_expiry(const std::string& role, validity_period validity) {
-  constexpr std::int64_t notice_seconds = std::chrono::seconds(30 * 24h).count();
-  const auto remaining = validity.end - host_.wall_clock().ms / 1'000;
-  if (remaining >= std::min(notice_seconds, (validity.end - validity.begin) / 4))
-    return;
-  const auto text = fmt::format("the {} certificate {} at {}", role, remaining < 0 ? "expired" : "expires",
-                                format_unix_seconds(validity.end));
-  warn(text, 1h, text);
+void health_monitor::check_expiry(const std::string& role, net::validity_period validity) {
+  if (const auto text = net::describe_expiry(role, validity, host_.wall_clock().ms / 1'000); !text.empty())
+    warn(text, 1h, text);
 }
 
 void health_monitor::warn(const std::string& topic, clock::duration interval, const std::string& text) {

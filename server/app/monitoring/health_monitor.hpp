@@ -42,7 +42,7 @@ class health_monitor {
   void check_replication(const resp::cluster_status& status);
   void check_agreement(const resp::cluster_status& status);
   void check_disk_space();
-  void check_expiry(const std::string& role, validity_period validity);
+  void check_expiry(const std::string& role, net::validity_period validity);
   /// Logs at most one warning per topic and interval.
   void warn(const std::string& topic, clock::duration interval, const std::string& text);
 

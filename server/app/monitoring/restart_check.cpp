@@ -54,9 +54,8 @@ void restart_check::run(const std::stop_token& stop) {
       directory_->read_due_files(pause);
 }
 
-/// Reports only what it gets twice in a row, because a file may be in the middle of being replaced.
 void restart_check::report(const finding& found) {
-  if (std::exchange(previous_, found) != found || std::exchange(reported_, found) == found)
+  if (!finding_.update(found))
     return;
   if (found == finding{})
     host_.log(actors::log_level::info, "this node can restart again");
@@ -91,7 +90,7 @@ bool restart_check::are_options_due() {
   for (const auto& path : option_files(next_arguments_)) {
     if (std::error_code ignored; path == "-" || std::filesystem::is_other(path, ignored))
       return false; // a pipe cannot be read twice
-    stamps += file_stamp(path);
+    stamps += disk::file_stamp(path);
   }
   return std::exchange(option_stamps_, stamps) != stamps || std::time(nullptr) > valid_until_;
 }
@@ -111,7 +110,7 @@ restart_check::finding restart_check::check_credentials() {
     else
       return {cluster::restart_obstacle::client_certificate,
               fmt::format("{}: valid only from {} to {}", next_arguments_.tls.value().certificate,
-                          format_unix_seconds(period.begin), format_unix_seconds(period.end))};
+                          net::format_unix_seconds(period.begin), net::format_unix_seconds(period.end))};
   }
   valid_until_ = first_expiry;
   return {};

@@ -1,11 +1,12 @@
 #pragma once
 // Finds out whether a running node could start again. Operators take `healthy` as permission to restart it.
 
-#include "server/app/monitoring/directory_check.hpp"
+#include "actors/disk/directory_check.hpp"
 #include "server/app/options/arguments.hpp"
 #include "server/cluster/status_report.hpp"
 
 #include <atomic>
+#include <optional>
 #include <thread>
 
 namespace troupe::app {
@@ -37,11 +38,10 @@ class restart_check {
 
   const actors::host& host_;
   server_arguments next_arguments_; ///< what the next start would get
-  std::optional<directory_check> directory_;
+  std::optional<disk::directory_check> directory_;
   std::string option_stamps_;    ///< of the files that the options name
   std::int64_t valid_until_ = 0; ///< when the first certificate expires, in Unix seconds; 0 after a failure
-  finding previous_;
-  finding reported_;
+  disk::confirmed_finding<finding> finding_;
   std::atomic<bool> has_snapshot_ = false;
   std::atomic<cluster::restart_obstacle> obstacle_ = cluster::restart_obstacle::none;
   std::jthread thread_;

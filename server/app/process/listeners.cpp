@@ -1,6 +1,7 @@
 #include "server/app/process/listeners.hpp"
 
 #include "actors/net/descriptors.hpp"
+#include "actors/net/listener.hpp"
 #include "app/command_line.hpp"
 #include "server/app/options/addresses.hpp"
 
@@ -37,13 +38,10 @@ std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t
     try {
       port = listen(address, port);
     } catch (const boost::system::system_error& error) {
-      const auto code = error.code().value();
-      const bool has_no_ipv6 =
-          (address == "::1" || address == "::") && (code == EADDRNOTAVAIL || code == EAFNOSUPPORT);
-      if (has_no_ipv6 && &address != &addresses.front()) // as in many containers
+      if (net::lacks_ipv6(address, error.code()) && &address != &addresses.front())
         continue;
       throw usage_error(fmt::format("cannot listen on {}, port {}: {}{}", address, port,
-                                    error.code().message(), listen_advice(code)));
+                                    error.code().message(), listen_advice(error.code().value())));
     }
   }
   return port;

@@ -88,8 +88,7 @@ store::result client_service::read(const pending_request& request, wall_time tim
   // This node's estimate of log time can step back. A remaining TTL must not grow because of that, unless the
   // estimate was plainly wrong.
   if (replication::accepts_stale_reply(request.from) && time < latest_read_time_) {
-    const wall_time limit{replication_.time.log_time().ms +
-                          replication::cluster_clock::step_threshold.count()};
+    const wall_time limit{replication_.time.log_time().ms + cluster::cluster_clock::step_threshold.count()};
     latest_read_time_ = std::min(latest_read_time_, limit);
     if (!needs_expiry(request, latest_read_time_))
       time = latest_read_time_;

@@ -1,5 +1,6 @@
 #include "server/router/monitoring/disk_monitor.hpp"
 
+#include "actors/disk/storage.hpp"
 #include <fmt/format.h>
 
 namespace troupe::router {
@@ -104,12 +105,11 @@ void disk_monitor::on_applied(std::uint64_t payload_bytes, std::uint64_t entries
 /// it stops a little earlier, so that it can catch up once data has been deleted. If they elect no leader,
 /// they may need it after all.
 void disk_monitor::measure() {
-  constexpr int max_checks_without_leader = 5;
   requested_at_bytes_ = logged_bytes_;
   const auto voters = context_.state.configuration().voters.size();
   context_.out.disk_space_request = {.keeps_catch_up_room =
                                          substitutes().size() > voters / 2 &&
-                                         checks_without_leader_ < max_checks_without_leader};
+                                         checks_without_leader_ < actors::max_checks_without_leader};
 }
 
 void disk_monitor::check(const std::vector<replica_id>& fit) {

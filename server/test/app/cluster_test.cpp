@@ -411,7 +411,7 @@ TEST_CASE("cluster: explain tells a request from an event and from another clien
   const auto choice = explain("2").output;
   const auto begin = choice.find("--client ");
   REQUIRE_MESSAGE(begin != choice.npos, choice);
-  const auto chosen = explain(choice.substr(begin, choice.find("  ", begin) - begin) + " 2");
+  const auto chosen = explain(choice.substr(begin, choice.find("  ", begin) - begin) + " --verbose 2");
   CHECK(chosen.status == 0);
   CHECK(chosen.output.find("causal path to") == chosen.output.rfind("causal path to"));
   CHECK(chosen.contains("related events:"));

@@ -58,7 +58,10 @@ def test_a_node_that_restarts_beside_a_neighbour_resumes(cluster, source, role):
             group[0].call("SET", "key0", value)
     keys = fill(group[0], "key", 7000, 450 * MB)
     if source == "received snapshot":
-        group[0].save()
+        # The leader would keep its entries for a node that it has heard from in the last seconds. A follower does not.
+        assert cluster.wait("the data", lambda: group[1].call("DBSIZE")) == keys
+        group[1].save()
+        cluster.make_leader(group[1])
     else:
         assert cluster.wait("the data", lambda: node.call("DBSIZE")) == keys
         if source == "snapshot":

@@ -22,7 +22,7 @@ TEST_CASE_FIXTURE(three_server_fixture, "fixture: a crashed server is replaced")
 
 TEST_CASE("chaos: the schedules of servers are valid, and have every kind of fault") {
   CHECK(test::check_generated_schedules(testkit::chaos::server_target()).size() ==
-        testkit::chaos::fault_kind_count);
+        testkit::chaos::fault_kind_count - 2); // all but those of nodes
 }
 
 TEST_CASE("chaos: invariants hold for servers, and runs are deterministic") {

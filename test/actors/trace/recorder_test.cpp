@@ -177,10 +177,12 @@ TEST_CASE("recorder: a batch_scope buffers records in order until it ends, fills
   trace::recorder recorder_a(first);
   trace::recorder recorder_b(second);
   {
-    const trace::batch_scope batch;
+    trace::batch buffer;
+    const trace::batch_scope batch(buffer);
     recorder_a.write(record_of("1\n"));
     {
-      const trace::batch_scope inner;
+      trace::batch unused;
+      const trace::batch_scope inner(unused);
       recorder_a.write(record_of("2\n"));
     }
     CHECK(first.calls == 0);
@@ -198,7 +200,8 @@ TEST_CASE("recorder: a batch_scope buffers records in order until it ends, fills
   CHECK(first.calls == 4);
   recorder_a.write(record_of("7\n"));
   CHECK(first.calls == 5);
-  const trace::batch_scope batch;
+  trace::batch buffer;
+  const trace::batch_scope batch(buffer);
   for (int i = 0; i < 1000; ++i) // full batches are flushed early
     recorder_a.write(record_of(std::string(1000, '.') + '\n'));
   CHECK(first.calls > 10);

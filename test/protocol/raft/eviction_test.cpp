@@ -61,6 +61,21 @@ TEST_CASE_FIXTURE(evicting_cluster, "a lagging follower is served from storage, 
   CHECK((*this)[lagging].applied == (*this)[leading].applied);
 }
 
+TEST_CASE_FIXTURE(evicting_cluster, "a leader that cannot read its storage for a while keeps leading") {
+  crash(lagging);
+  commit(50);
+  auto& storage = *(*this)[leading].source;
+  storage.is_readable = false;
+  storage.reads = 0;
+  restart(lagging);
+  REQUIRE(run_until([&] { return storage.reads >= 10; }));
+  CHECK(core(lagging).known_leader() == core(leading).self());
+  commit(1);
+  storage.is_readable = true;
+  await_catch_up(lagging);
+  CHECK((*this)[lagging].applied == (*this)[leading].applied);
+}
+
 TEST_CASE_FIXTURE(evicting_cluster,
                   "a replica that restarts with evicted entries applies each of them once") {
   commit(20);

@@ -135,6 +135,19 @@ TEST_CASE("a peer that cannot win postpones an election only just after the lead
   CHECK(node->next_deadline() == deadline);
 }
 
+TEST_CASE("a pre-candidate also withdraws if the lost leader had been sending one message for long") {
+  connected_follower node;
+  for (int i = 0; i < 4; ++i) {
+    node.advance(500ms);
+    report_progress(node, {});
+    node.step(raft::link_progress{id_of(1), raft::progress_kind::arriving});
+  }
+  node.close(1);
+  REQUIRE(node->role() == role_kind::pre_candidate);
+  CHECK(node.grants_pre_vote(2));
+  CHECK(node->role() == role_kind::follower);
+}
+
 TEST_CASE("followers that see a crash together elect a leader in one term, at any latency") {
   for (const auto size : {3U, 5U})
     for (const duration delay : {1ms, 5ms, 40ms}) {

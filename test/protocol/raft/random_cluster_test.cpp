@@ -163,10 +163,9 @@ class fault_simulation {
       return;
     const auto peer = id_of(rng_() % size_);
     const bool is_unfit = with_probability(0.2);
-    cluster_.step(node, raft::apply_progress{cluster_[node].applied_index,
-                                             1s,
-                                             voters(size_).voters,
-                                             {is_unfit, is_unfit && with_probability(0.2), {peer}}});
+    cluster_.step(node, raft::apply_progress{
+                            cluster_[node].applied_index, 1s, voters(size_).voters,
+                            raft::leader_fitness{is_unfit, is_unfit && with_probability(0.2), {peer}}});
     if (peer != id_of(node) && (!cluster_[peer.value].up || with_probability(0.1)))
       cluster_.step(node, raft::connection_closed{peer});
     forwarded_.push_back(cluster_.forward_read(node, ++last_read_id_));

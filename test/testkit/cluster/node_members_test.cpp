@@ -1,5 +1,6 @@
 // Nodes join, replace each other and leave, without losing an acknowledged write.
 
+#include "test/support/temp_directory.hpp"
 #include "testkit/cluster/chaos/run.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
@@ -216,6 +217,24 @@ TEST_CASE_FIXTURE(nodes, "members: a removed node that returns disturbs nothing,
   CHECK(term(first) == first_term);
 }
 
+TEST_CASE_FIXTURE(nodes, "members: a removed node that knows no current member stops when one refuses it") {
+  const auto removed = follower();
+  const std::vector others{elect(), follower(2)};
+  crash(removed);
+  REQUIRE(remove_member(others[0], removed).outcome == outcome::ok);
+  const auto late = add_node();
+  add_node();
+  run_for(10s);
+  for (const auto id : others) {
+    REQUIRE(remove_member(late, id).outcome == outcome::ok);
+    run_for(5s);
+  }
+  internals().list_only_founders(removed);
+  start(removed);
+  run_for(5s);
+  CHECK(problem(removed) == Contains("has been removed"));
+}
+
 TEST_CASE_FIXTURE(nodes, "members: a namesake waits while the member runs, and one of two takes its place") {
   const auto first = elect(), original = follower();
   const auto second = add_node(original), third = add_node(original);
@@ -401,15 +420,28 @@ TEST_CASE_FIXTURE(nodes, "members: a hash that a broken connection has lost is s
 
 TEST_CASE_FIXTURE(nodes, "members: no command of the application changes them") {
   const auto first = elect();
-  for (const auto name : {remove_member_command, compare_states_command})
+  for (const auto name : {troupe::remove_member::type_name, troupe::compare_states::type_name})
     CHECK(execute({name, to_string(first), "0000", "0001", "0002"}).value().starts_with("error"));
   CHECK(roles(first) == "vvv");
+}
+
+TEST_CASE("members: a trace has the fields of a removal and of its result") {
+  const temp_directory folder;
+  const auto file = folder / "trace.jsonl";
+  {
+    testkit::test_cluster cluster({.replicas = 3, .trace_file = file});
+    CHECK(cluster.remove_member({0}, {2}).outcome == outcome::ok);
+  }
+  const auto trace = file_contents(file);
+  CHECK(trace.find(R"("admin":{"type":"remove_member","name":"0002","last_id":"0002","reachable":["000)") !=
+        trace.npos);
+  CHECK(trace.find(R"("result":{"type":"member_removed","id":"0002"})") != trace.npos);
 }
 
 TEST_CASE("members: random faults add, replace and remove nodes") {
   const testkit::chaos::schedule_options options{.faults = {}, .target = &testkit::chaos::node_target()};
   std::map<std::string, int> counts;
-  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 80; ++seed) {
     const auto count = [&](instant, const std::string& line) {
       for (const auto* const event :
            {"joined the cluster", "has been removed or replaced", "add a node", "replace the disk"})

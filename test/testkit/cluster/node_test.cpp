@@ -146,7 +146,7 @@ TEST_CASE_FIXTURE(nodes,
   run_for(6s);
   CHECK(leader() != first);
   CHECK(write.outcome == outcome::ok);
-  CHECK(status(first).problem == "a call of the state machine has not returned within 10 s");
+  CHECK(status(first).problem.starts_with("a call of the state machine has not returned within 10 s"));
   resume(first);
 }
 
@@ -160,6 +160,58 @@ TEST_CASE_FIXTURE(nodes, "nodes: a follower with a full disk says so, and still 
   grow_disk(origin);
   run_for(2s);
   CHECK(status(origin).problem == "");
+}
+
+TEST_CASE("nodes: a follower whose snapshot does not fit says so, and catches up once the state has shrunk") {
+  nodes cluster({.router = {.snapshot_after_bytes = 5'000}});
+  const auto first = cluster.elect(), small = cluster.follower();
+  random_source rng(1, 0);
+  const auto put_noise = [&](int key) {
+    std::string noise(500, ' ');
+    for (auto& byte : noise)
+      byte = static_cast<char>(rng.below(256));
+    cluster.submit({"SET", std::to_string(key), noise}, first_client, first);
+    cluster.run_for(500ms);
+  };
+  cluster.shrink_disk(small, 15);
+  int keys = 0;
+  for (; keys < 300 && cluster.status(small).problem.empty(); ++keys)
+    put_noise(keys);
+  CHECK(cluster.status(small).problem ==
+        "the last snapshot did not fit on the disk, so the log keeps growing");
+  for (; keys < 300; ++keys)
+    put_noise(keys);
+  CHECK(cluster.status(small).problem.starts_with("the disk is full"));
+  for (int key = 0; key < 300; ++key)
+    cluster.submit({"DEL", std::to_string(key)}, first_client, first);
+  for (int i = 0; i < 400; ++i)
+    put_noise(0);
+  CHECK(cluster.has_converged());
+  CHECK(cluster.status(small).problem == "");
+}
+
+TEST_CASE("nodes: a snapshot that did not fit is tried again without further writes") {
+  testkit::cluster_fixture<1> cluster({.router = {.snapshot_after_bytes = 1'000}});
+  cluster.elect();
+  cluster.shrink_disk({0}, 0);
+  cluster.put("k", std::string(1'000, 'x'));
+  cluster.run_for(2s);
+  CHECK(cluster.status({0}).problem.find("the last snapshot did not fit") != std::string::npos);
+  cluster.grow_disk({0});
+  cluster.run_for(10s);
+  CHECK(cluster.status({0}).problem == "");
+}
+
+TEST_CASE_FIXTURE(nodes, "nodes: a leader that gives up a backlog stops sending it") {
+  const auto first = elect(), other = follower();
+  for (const auto id : {follower(1), follower(2)})
+    network().set_quality(first, id, testkit::link_quality{.bandwidth = 500'000});
+  for (int i = 0; i < 300; ++i)
+    append_at(first, std::string(50'000, 'x'));
+  REQUIRE(run_until([&] { return leader() != first; }, now() + 60s));
+  const auto& write = append_at(other, "x");
+  run_for(4s);
+  CHECK(write.outcome == outcome::ok);
 }
 
 TEST_CASE("nodes: a power loss at any step of the founding ends in one cluster") {

@@ -399,7 +399,7 @@ TEST_CASE("state machine: log time does not go back under a leader that got it f
   cluster.run_for(1s);
   REQUIRE(cluster.leader() == late);
   CHECK(time_of(cluster, "READ") == last);
-  CHECK(time_of(cluster, "TIME") == last);
+  CHECK(time_of(cluster, "TIME") - last == doctest::Approx(7'000).epsilon(0.01)); // nor does it stand still
   CHECK(cluster.verify() == no_violations);
 }
 
@@ -546,7 +546,10 @@ TEST_CASE("state machine: chaos lets long leases expire, and shrinks and replays
     REQUIRE(failure);
     CAPTURE(failure->report);
     CHECK(failure->violation.starts_with("complete snapshots: ACQUIRE"));
-    CHECK(failure->report.find("advance the log time by") != std::string::npos);
+    // A restart with wrong dates advances the time too, but by two days at most.
+    CHECK((failure->report.find("advance the log time by") != std::string::npos ||
+           (make_state != make<long_lease<30 * 86'400>> &&
+            failure->report.find("skewed") != std::string::npos)));
     CHECK(std::ranges::count(failure->report, '\n') < 10);
     options.seed = failure->seed;
     options.keep = failure->keep;
@@ -608,7 +611,7 @@ TEST_CASE("state machine: verify finds a clock that ticks before the replay, or 
 
 TEST_CASE("state machine: a snapshot that a follower cannot load breaks no rule of Raft") {
   auto wire = testkit::wire_format::node;
-  SUBCASE("a node stops") {}
+  SUBCASE("a node keeps its log instead") {}
   SUBCASE("a course replica refuses it") { wire = testkit::wire_format::course_json; }
   testkit::test_cluster cluster({.router = {.snapshot_after_bytes = 1},
                                  .make_state = make<leases<defect::unloaded_counter>>,
@@ -625,10 +628,40 @@ TEST_CASE("state machine: a snapshot that a follower cannot load breaks no rule 
     CHECK(cluster.violations() == no_violations);
     return;
   }
-  CHECK_FALSE(cluster.running(late));
+  CHECK(cluster.has_converged());
+  CHECK(cluster.status(late).problem.starts_with("the state machine cannot load its own snapshot"));
+  CHECK(cluster.violations() == no_violations);
+  CHECK(cluster.verify().at(0).ends_with("trailing data"));
+}
+
+TEST_CASE("state machine: a node goes on if make_state throws while it checks a snapshot") {
+  const auto is_broken = std::make_shared<bool>(false);
+  testkit::test_cluster cluster(
+      {.replicas = 1, .router = {.snapshot_after_bytes = 1}, .make_state = [is_broken] {
+         return *is_broken ? throw std::runtime_error("no descriptor") : make<cell>();
+       }});
+  *is_broken = true;
+  cluster.execute({"WRITE", std::string(1'000, 'x')});
+  cluster.run_for(1s);
+  CHECK(cluster.status({0}).problem.find("it has thrown: no descriptor") != std::string::npos);
+  CHECK(cluster.violations() == no_violations);
+}
+
+TEST_CASE("state machine: a node stops if a new version cannot load its snapshot") {
+  auto is_new = std::make_shared<bool>(false);
+  testkit::test_cluster cluster(
+      {.replicas = 1, .router = {.snapshot_after_bytes = 1}, .make_state = [is_new] {
+         return *is_new ? make<cell>() : actors::make_key_value_store();
+       }});
+  cluster.put("k", "v");
+  cluster.run_for(1s);
+  cluster.crash({0});
+  *is_new = true;
+  cluster.start({0});
+  cluster.run_for(1s);
+  CHECK_FALSE(cluster.running({0}));
   REQUIRE(cluster.violations().size() == 1);
   CHECK(cluster.violations().front().find("cannot load snapshot") != std::string::npos);
-  CHECK(cluster.verify().at(0).ends_with("trailing data"));
 }
 
 TEST_CASE("state machine: a call on a replica that has stopped says why") {

@@ -2,6 +2,7 @@
 
 #include "actors/state/running_command.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/request_entry.hpp"
 
 #include <fmt/format.h>
 
@@ -169,6 +170,33 @@ std::optional<violation> check_machine(const std::vector<observation>& observati
     return violation{error.what(), current};
   }
   return std::nullopt;
+}
+
+std::optional<violation> find_irreproducible_read(const std::vector<observation>& observations,
+                                                  std::span<const raft::entry_ptr> log,
+                                                  state_machine& state) {
+  std::vector<const observation*> unmatched;
+  for (const auto& op : observations)
+    if (op.reply && state.is_read(op.command))
+      unmatched.push_back(&op);
+  const auto match_reads = [&](wall_time time) {
+    std::erase_if(unmatched, [&](const auto* op) { return state.read(op->command, time) == op->reply; });
+  };
+  match_reads({});
+  for (const auto& entry : log)
+    if (const auto write = decode_request(*entry)) {
+      state.apply(write->command, {entry->index, entry->term, entry->time, write->id});
+      match_reads(entry->time);
+    }
+  if (unmatched.empty())
+    return std::nullopt;
+  const auto& op = *unmatched.front();
+  return violation{
+      fmt::format(
+          "deterministic state machine: {} returned {}, but returns that after no entry when the log is "
+          "replayed later. Does it depend on a clock?",
+          printable(to_string(op.command)), quote(*op.reply)),
+      op.id};
 }
 
 } // namespace troupe::replay

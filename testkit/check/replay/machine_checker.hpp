@@ -21,4 +21,9 @@ std::optional<violation> check_machine(const std::vector<observation>& observati
                                        std::span<const raft::entry_ptr> log,
                                        const std::function<std::unique_ptr<state_machine>()>& make_state);
 
+/// Finds a read whose reply a replay of the log gives in no state at all, as when it depends on the time of
+/// day. It tries each read after each write, so call it only for a run that has failed.
+std::optional<violation> find_irreproducible_read(const std::vector<observation>& observations,
+                                                  std::span<const raft::entry_ptr> log, state_machine& state);
+
 } // namespace troupe::replay

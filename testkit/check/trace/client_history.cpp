@@ -42,9 +42,7 @@ log_replay server_replay = nullptr;
 std::string request_key(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
 
 /// Whether a node's request is about its cluster, and not for the state machine.
-bool is_admin(const value& request) {
-  return (request.has("sequence") ? request["sequence"] : request)["is_admin"].text == "true";
-}
+bool is_admin(const value& request) { return request.has("admin"); }
 
 } // namespace
 
@@ -53,6 +51,10 @@ void history_collector::add(const trace_record& record) {
   has_custom_state_ = has_custom_state_ || record.event == "state_machine";
   if (record.kind != event_kind::message)
     return attempts_.add(record);
+  if (record.type == "submitted") // a node's read reaches its router only after its read index
+    for (const auto content = parse(record.content); const auto& request : content["list"].items)
+      if (request["is_read"].text == "true")
+        add_request(request, record.sent);
   for (const auto& request : requests_in(record))
     if (!is_admin(request))
       add_request(request, record.sent);
@@ -190,7 +192,7 @@ void history_collector::on_configuration(const value& members) {
   }
 }
 
-/// Whether a node's write is executed where it is in the log; see actors/state/node_sessions.hpp.
+/// Whether a node's write is executed where it is in the log; see actors/node/node_sessions.hpp.
 bool history_collector::takes_its_turn(const value& write) {
   auto& session = node_sessions_[write["id"]["client"].text];
   const auto& sequence = write["sequence"];

@@ -27,6 +27,8 @@ class node_driver {
   virtual void inject(const fault& spec, const std::vector<replica_id>& targets) = 0;
   /// Called whenever a fault begins or ends.
   virtual void on_faults_changed(bool /*is_any_active*/) {}
+  /// Only nodes have state machines that take time.
+  virtual void set_call_times(replica_id /*id*/, call_times /*times*/) {}
   /// False while another fault would exceed what the nodes are designed to survive.
   virtual bool accepts_faults() const { return true; }
 };
@@ -51,6 +53,8 @@ class cluster_driver {
   virtual bool restore_membership(instant deadline) = 0;
   /// Starts the requests that inspect the final state.
   virtual void submit_final_requests() = 0;
+  /// Whether a slow state machine still lacks entries that its node has committed.
+  virtual bool is_applying() const { return false; }
   /// Checks a healthy cluster whose nodes have caught up, and returns the violations.
   virtual std::vector<std::string> check_steady_state() { return {}; }
   /// Sets the violations that the cluster has found, the history and the request counts.

@@ -18,7 +18,7 @@ bool is_event(fault_kind kind) {
   using enum fault_kind;
   return kind == transfer || kind == membership || kind == reconnect || kind == corruption ||
          kind == rollback || kind == upgrade || kind == unmount || kind == copy || kind == silence ||
-         kind == log_clock_step;
+         kind == backup || kind == log_clock_step;
 }
 
 } // namespace
@@ -53,7 +53,7 @@ void fault_injector::inject(const fault& spec) {
   if (!is_event(spec.kind))
     return begin_fault(spec, targets);
   driver_.on_faults_changed(!active_.empty());
-  if (spec.kind != fault_kind::transfer)
+  if (spec.kind != fault_kind::transfer || !spec.others.empty())
     driver_.inject(spec, targets);
   else if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
     cluster_.try_transfer_leadership(*leader, targets.front());
@@ -176,6 +176,7 @@ void fault_injector::apply_active_faults() {
 void fault_injector::configure_nodes() {
   std::map<replica_id, duration> latencies;
   std::map<replica_id, std::chrono::milliseconds> skews;
+  std::map<replica_id, call_times> times;
   std::set<replica_id> small_disks;
   for (const auto& [spec, targets] : active_)
     for (auto id : spec->kind == fault_kind::slow_fsync ? cluster_.ids() : targets) {
@@ -183,12 +184,17 @@ void fault_injector::configure_nodes() {
         latencies[id] = std::max(latencies[id], spec->latency);
       if (spec->kind == fault_kind::small_disk)
         small_disks.insert(id);
+      auto& [apply, read, load] = times[id];
+      apply = std::max(apply, spec->times.apply);
+      read = std::max(read, spec->times.read);
+      load = std::max(load, spec->times.load);
       skews[id] += spec->skew;
     }
   for (auto id : cluster_.ids()) {
     if (schedule_.setup.durable && !small_disks.contains(id))
       cluster_.grow_disk(id);
     cluster_.set_clock_skew(id, skews[id]);
+    driver_.set_call_times(id, times[id]);
     cluster_.set_storage_latency(id, std::max(latencies[id], schedule_.setup.storage_latency));
   }
 }

@@ -33,7 +33,7 @@ class member_changes {
   networked_cluster& cluster_;
   note_logger log_;
   std::size_t max_machines_;
-  std::vector<std::shared_ptr<const networked_cluster::admin_result>> removals_;
+  std::vector<std::shared_ptr<const networked_cluster::admin_call>> removals_;
 };
 
 } // namespace troupe::testkit::chaos

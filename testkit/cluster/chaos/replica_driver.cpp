@@ -4,6 +4,7 @@
 #include "testkit/cluster/chaos/cluster_driver.hpp"
 #include "testkit/cluster/chaos/member_changes.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
+#include "testkit/cluster/chaos/troubled_member.hpp"
 #include "testkit/cluster/virtual_connection.hpp"
 
 #include <algorithm>
@@ -35,6 +36,10 @@ class replica_driver final : public cluster_driver, private node_driver {
         cluster_.submit(request.command, request.client, is_down ? no_replica : request.to, request.retry),
         request.number);
   }
+  void set_call_times(replica_id id, call_times times) override {
+    if (cluster_.runs_nodes())
+      cluster_.set_call_times(id, times);
+  }
   void inject(const fault& spec, const std::vector<replica_id>& targets) override {
     if (spec.kind == fault_kind::log_clock_step)
       cluster_.advance_log_clocks(spec.skew);
@@ -43,6 +48,8 @@ class replica_driver final : public cluster_driver, private node_driver {
     else if (spec.kind == fault_kind::silence)
       for (const auto id : targets)
         cluster_.silence_connections(id, spec.inbound);
+    else if (spec.kind == fault_kind::backup || spec.kind == fault_kind::transfer)
+      call_node(spec, targets.front());
     else if (cluster_.runs_nodes())
       members_.inject(spec, targets);
     else if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
@@ -74,7 +81,8 @@ class replica_driver final : public cluster_driver, private node_driver {
     };
     while (first_pending_ < all.size() && !is_pending(all[first_pending_]))
       ++first_pending_;
-    return probes_.size() +
+    std::erase_if(calls_, [](const auto& call) { return call->reply.has_value(); });
+    return probes_.size() + calls_.size() +
            static_cast<std::size_t>(std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending_),
                                                   all.end(), is_pending));
   }
@@ -113,6 +121,10 @@ class replica_driver final : public cluster_driver, private node_driver {
                         {.retry_after = schedule_.setup.raft.election_timeout_max});
   }
 
+  bool is_applying() const override {
+    return std::ranges::any_of(cluster_.ids(), [this](replica_id id) { return cluster_.is_router_busy(id); });
+  }
+
   std::vector<std::string> check_steady_state() override {
     if (cluster_.runs_nodes() && !is_custom())
       return members_.check_agreement();
@@ -123,6 +135,9 @@ class replica_driver final : public cluster_driver, private node_driver {
 
   void verify(run_result& result) override {
     result.violations = cluster_.verify();
+    if (schedule_.troubled != no_replica && !is_custom())
+      for (auto& violation : check_progress(cluster_, schedule_))
+        result.violations.push_back(std::move(violation));
     result.history = cluster_.history();
     for (const auto& request : cluster_.requests())
       ++(request.replied_at ? result.completed : result.abandoned);
@@ -137,6 +152,14 @@ class replica_driver final : public cluster_driver, private node_driver {
     replica_id to;
     std::optional<request_number> attempt{};
   };
+
+  void call_node(const fault& spec, replica_id target) {
+    const bool is_backup = spec.kind == fault_kind::backup;
+    if (const auto caller = is_backup ? target : spec.others.front(); cluster_.is_alive(caller))
+      calls_.push_back(is_backup
+                           ? cluster_.begin_backup(caller)
+                           : cluster_.begin_transfer(caller, spec.number % 4 == 0 ? "" : to_string(target)));
+  }
 
   void repeat_probes() {
     std::erase_if(probes_, [this](const probe& next) {
@@ -216,7 +239,8 @@ class replica_driver final : public cluster_driver, private node_driver {
   member_changes members_;
   std::size_t first_pending_ = 0;
   std::vector<probe> probes_;
-  std::map<request_number, std::size_t> planned_; ///< the numbers in the schedule
+  std::vector<std::shared_ptr<const networked_cluster::admin_call>> calls_; ///< each must get an answer
+  std::map<request_number, std::size_t> planned_;                           ///< the numbers in the schedule
 };
 
 } // namespace

@@ -3,6 +3,8 @@
 #include "actors/node/node_runtime.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/target.hpp"
+#include "testkit/cluster/chaos/troubled_member.hpp"
+#include "testkit/cluster/throwing_store.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -187,6 +189,7 @@ cluster_setup random_node_setup(std::uint64_t seed, random_source& rng) {
   options.seed = seed;
   options.replicas = one_of<std::size_t>(rng, {1, 2, 3, 3, 3, 3, 4, 5, 5, 7});
   options.durable = true;
+  options.make_state = [] { return std::make_unique<throwing_store>(); };
   options.raft = actors::node_raft_options();
   options.raft.max_uncommitted_entries =
       one_of<std::size_t>(rng, {4, 64, options.raft.max_uncommitted_entries});
@@ -201,21 +204,28 @@ cluster_setup random_node_setup(std::uint64_t seed, random_source& rng) {
   return options;
 }
 
+constexpr std::uint64_t caller_rng_stream = 273;
+
 class key_value_node final : public target {
  public:
   bool is_server() const override { return false; }
   bool has_fault(fault_kind kind) const override {
     using enum fault_kind;
-    return kind == stall || kind == reconnect || kind == silence ||
-           (!is_server_only(kind) && kind != duplicate);
+    return kind == stall || kind == reconnect || kind == silence || kind == clock_jump ||
+           kind == startup_clock || (!is_server_only(kind) && kind != duplicate);
   }
 
   schedule generate(std::uint64_t seed, const schedule_options& options) const override {
     auto plan = target::generate(seed, options);
+    if (options.faults.empty() && options.fault_phase == duration(0))
+      sometimes_trouble_one_member(plan);
+    random_source rng(seed, caller_rng_stream);
     for (auto& spec : plan.faults) { // a node has neither links to clients, nor a thread for them
       spec.scope = spec.scope == link_scope::clients ? link_scope::replicas : spec.scope;
       spec.thread = spec.thread == node_thread::clients ? node_thread::router : spec.thread;
       spec.is_of_node = true;
+      if (spec.kind == fault_kind::transfer && plan.troubled == no_replica && rng.bernoulli(0.6))
+        spec.others = {{static_cast<std::uint16_t>(rng.below(plan.setup.replicas))}};
     }
     return plan;
   }
@@ -227,7 +237,8 @@ class key_value_node final : public target {
   std::uint64_t choose_fault_limit(random_source& rng, fault_kind, const schedule&) const override {
     return one_of<std::uint64_t>(rng, {0, 0, 0, 1, 1, 3, 10});
   }
-  /// Some requests come in bursts, so that a fault finds several writes of one node in flight.
+  /// Some requests come in bursts, so that a fault finds several writes of one node in flight. Some reads
+  /// throw.
   std::vector<planned_request> choose_requests(random_source& rng, const schedule& plan) const override {
     auto requests = random_requests(rng, plan);
     const double burst_probability = one_of(rng, {0.0, 0.5, 0.9});
@@ -237,6 +248,9 @@ class key_value_node final : public target {
         requests[i].at =
             std::min(requests[i].at, requests[i - 1].at + uniform(rng, 0us, plan.setup.network.delay));
     }
+    for (auto& request : requests)
+      if (request.command[0] == "GET" && rng.bernoulli(0.05))
+        request.command = {throwing_store::throwing_read};
     return requests;
   }
 
@@ -246,11 +260,13 @@ class key_value_node final : public target {
   std::string describe(const schedule& plan) const override {
     const auto& setup = plan.setup;
     return fmt::format(
-        "{} nodes; {} faults and {} requests in {:.3f} s\n"
+        "{} nodes{}; {} faults and {} requests in {:.3f} s\n"
         "timeout {:g} s, longest call {:g} s, at most {} uncommitted entries, clock rates {} ppm\n"
         "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
-        setup.replicas, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
-        in_seconds(setup.timeout), in_seconds(setup.max_call_time), setup.raft.max_uncommitted_entries,
+        setup.replicas,
+        plan.troubled == no_replica ? "" : ", of which " + to_string(plan.troubled) + " is troubled",
+        plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase), in_seconds(setup.timeout),
+        in_seconds(setup.max_call_time), setup.raft.max_uncommitted_entries,
         fmt::join(setup.clock_rates, " "), setup.network.delay / 1us,
         (setup.network.delay + setup.network.jitter) / 1us, setup.storage_latency / 1us,
         setup.router.snapshot_after_bytes);

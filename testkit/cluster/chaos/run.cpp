@@ -106,12 +106,14 @@ class chaos_run {
                        seconds_since(start_time)));
     driver_->submit_final_requests();
     await_requests("final reads");
-    if (!wait_for([&] { return cluster_.has_converged(); }, deadline))
+    if (!wait_for([&] { return has_converged(); }, deadline))
       fail(fmt::format(
           "replicas eventually converge: {:.1f} s after the faults ended, the commit indexes are {}",
           seconds_since(start_time), describe_commits()));
     result_.recovery_time = cluster_.now() - start_time;
   }
+
+  bool has_converged() const { return cluster_.has_converged() && !driver_->is_applying(); }
 
   double seconds_since(instant when) const { return in_seconds(cluster_.now() - when); }
 

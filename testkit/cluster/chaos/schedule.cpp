@@ -118,7 +118,13 @@ fault random_fault(random_source& rng, fault_kind kind, const schedule& plan) {
     spec.latency = uniform(rng, 1ms, 2 * timeout);
     spec.bandwidth = uniform(rng, std::uint64_t{2'000}, std::uint64_t{200'000});
     break;
+  case fault_kind::slow_machine:
+    spec.targets = random_subset(rng, replicas, rng.bernoulli(0.2) ? replicas : 1);
+    for (auto* const time : {&spec.times.apply, &spec.times.read, &spec.times.load})
+      *time = uniform(rng, 0ms, one_of<duration>(rng, {10ms, 300ms, 3s}));
+    break;
   case fault_kind::transfer:
+  case fault_kind::backup:
     spec.length = duration(0);
     spec.targets = random_subset(rng, replicas, 1);
     spec.targets_leader = false;

@@ -27,7 +27,7 @@ enum class fault_kind {
   disk_error, ///< write error, read error or flipped bit; durable runs only
   small_disk, ///< little or no free space; durable runs only
   membership, ///< membership change
-  // Servers only, except that nodes have stall, reconnect and silence too:
+  // Servers only, except that nodes have the first four and silence too:
   stall,         ///< one thread of a node does not run
   reconnect,     ///< a node's peer connections are reset
   clock_jump,    ///< wall clocks are wrong for a while
@@ -39,13 +39,19 @@ enum class fault_kind {
   unmount,       ///< a majority runs with empty directories for a while, and then gets its own back
   copy,          ///< further servers start from copies of running members' directories
   silence,       ///< open peer connections accept bytes and discard them; new ones work
+  // Nodes only:
+  slow_machine, ///< the calls of a state machine take time
+  backup,       ///< a node takes a backup, which is checked against the log
   // Only in `run_chaos`:
   log_clock_step, ///< log time leaps ahead on all replicas, while their timers go on as before
 };
 /// The number of kinds that `generate_schedule` and `--faults` know.
-inline constexpr std::size_t fault_kind_count = 24;
+inline constexpr std::size_t fault_kind_count = 26;
 constexpr bool is_server_only(fault_kind kind) {
-  return kind > fault_kind::membership && kind != fault_kind::log_clock_step;
+  return kind > fault_kind::membership && kind < fault_kind::slow_machine;
+}
+constexpr bool is_node_only(fault_kind kind) {
+  return kind == fault_kind::slow_machine || kind == fault_kind::backup;
 }
 
 /// Returns the name used by `--faults`: the enumerator with hyphens, such as `one-way`.
@@ -66,7 +72,8 @@ struct fault {
   bool persistent = false;
   /// The affected replicas; for a partition, one side.
   std::vector<replica_id> targets;
-  /// The other side of a partition. Empty: all remaining replicas.
+  /// The other side of a partition. Empty: all remaining replicas. For a transfer: the node whose
+  /// `transfer_leadership` is called. Empty: Raft is told directly, even if the target is not fit.
   std::vector<replica_id> others;
   /// Replace the first target with the leader at injection time.
   bool targets_leader = false;
@@ -84,6 +91,7 @@ struct fault {
   member_role role = member_role::voter;
   std::chrono::milliseconds skew{0};         ///< for the faults of clocks: how far ahead
   node_thread thread = node_thread::clients; ///< for stall
+  call_times times{};                        ///< for slow_machine
   bool is_of_node = false;                   ///< the target runs `troupe::node`
 };
 
@@ -112,6 +120,8 @@ struct schedule {
   duration fault_phase{0};       ///< faults and requests are spread over this period
   std::string read_consistency;  ///< see `schedule_options`
   bool has_custom_state = false; ///< the state machine must get only the commands of `requests`
+  /// If set, no other member has a lasting fault, and the others must make progress; see troubled_member.hpp.
+  replica_id troubled = no_replica;
   std::vector<fault> faults;
   std::vector<planned_request> requests;
 };

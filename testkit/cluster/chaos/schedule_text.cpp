@@ -15,10 +15,10 @@ namespace troupe::testkit::chaos {
 namespace {
 
 constexpr std::array<std::string_view, fault_kind_count> kind_names{
-    "crash",      "pause",    "partition", "one-way",    "loss",          "duplicate",
-    "delay",      "throttle", "transfer",  "slow-disk",  "disk-error",    "small-disk",
-    "membership", "stall",    "reconnect", "clock-jump", "startup-clock", "slow-fsync",
-    "corruption", "rollback", "upgrade",   "unmount",    "copy",          "silence"};
+    "crash",     "pause",      "partition",     "one-way",      "loss",       "duplicate",  "delay",
+    "throttle",  "transfer",   "slow-disk",     "disk-error",   "small-disk", "membership", "stall",
+    "reconnect", "clock-jump", "startup-clock", "slow-fsync",   "corruption", "rollback",   "upgrade",
+    "unmount",   "copy",       "silence",       "slow-machine", "backup"};
 
 std::string join_ids(const std::vector<replica_id>& ids) {
   std::string text;
@@ -154,7 +154,8 @@ std::string describe(const fault& spec) {
   case fault_kind::small_disk:
     return fmt::format("{}: leave {} segments free on the disk of {}", text, spec.free_segments, targets);
   case fault_kind::transfer:
-    return fmt::format("{}: transfer leadership to {}", text, targets);
+    return fmt::format("{}: {}transfer leadership to {}", text,
+                       spec.others.empty() ? "" : "ask " + join_ids(spec.others) + " to ", targets);
   case fault_kind::membership:
     if (spec.is_of_node)
       return fmt::format("{}: {}", text,
@@ -163,6 +164,12 @@ std::string describe(const fault& spec) {
                                                              : "remove " + targets);
     return fmt::format("{}: the leader {}", text,
                        describe(spec.role, spec.targets_leader ? "itself" : join_ids(spec.targets)));
+  case fault_kind::slow_machine:
+    return fmt::format("{}: on {}, an apply takes {:.6f} s, a read {:.6f} s and a load {:.6f} s", text,
+                       targets, in_seconds(spec.times.apply), in_seconds(spec.times.read),
+                       in_seconds(spec.times.load));
+  case fault_kind::backup:
+    return fmt::format("{}: take a backup at {}", text, targets);
   case fault_kind::log_clock_step:
     return fmt::format("{}: advance the log time by {:.3f} s", text, in_seconds(spec.skew));
   case fault_kind::loss:

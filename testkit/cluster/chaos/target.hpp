@@ -15,7 +15,9 @@ class target {
   /// Whether the nodes manage their own membership and survive the loss of their data.
   virtual bool is_server() const = 0;
   /// Whether its schedules can have this kind of fault.
-  virtual bool has_fault(fault_kind kind) const { return is_server() || !is_server_only(kind); }
+  virtual bool has_fault(fault_kind kind) const {
+    return !is_node_only(kind) && (is_server() || !is_server_only(kind));
+  }
 
   // ---- generating a schedule. The results may depend only on the arguments.
 

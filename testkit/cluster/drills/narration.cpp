@@ -53,11 +53,16 @@ void runner::narrate(narration event) {
 }
 
 void runner::narrate_step(replica_id id, const raft::effects& effects) {
+  if (narrated_processes_.contains(id) && narrated_processes_[id] == "paused")
+    narrate_processes(); // a process takes its first steps within the call that resumes it
   for (const auto& made : effects.decisions) {
     const auto sentence = trace::describe(made, id, format_id);
     narrate({.text = sentence,
              .difference = difference_in(made),
-             .is_detail = !trace::changes_leadership(made.what) && made.what != act::truncates});
+             .is_detail = !trace::changes_leadership(made.what) && made.what != act::truncates,
+             .is_routine = made.what == act::stores_entries || made.why.kind == because::reported_committed ||
+                           made.what == act::follows || made.what == act::enters_term ||
+                           made.what == act::grants_pre_vote});
     for (const auto* const messages : {&effects.send_now, &effects.send_after_persist})
       for (const auto& [to, message] : *messages)
         if (to == made.peer && explains_message(made.what))
@@ -101,7 +106,8 @@ void runner::narrate_message(const sent_message& sent, delivery_status status) {
                                  notice->commit.value),
              .reason = "a follower may apply an entry only once it knows that it is committed (section 5.3)",
              .difference = "commit_notice",
-             .is_detail = true});
+             .is_detail = true,
+             .is_routine = true});
 }
 
 /// The first call only notes which processes run.
@@ -118,9 +124,11 @@ void runner::narrate_processes() {
     const auto* const reason =
         state == "down" ? "only its disk remains, with its term, its vote, and its log or snapshot (figure 2)"
         : state == "paused" ? "to the others, that looks like a crash (section 5.5)"
-        : before == "down"
-            ? "it reads its disk, and begins as a follower (section 5.2)"
-            : "it goes on in its old role, until a message shows it a later term (section 5.1)";
+        : before != "down"
+            ? "it handles the messages that have arrived meanwhile, and its timeouts (section 5.5)"
+        : wiped_.erase(id) > 0
+            ? "its disk is empty, so it begins as a follower that remembers nothing (section 5.2)"
+            : "it reads its disk, and begins as a follower (section 5.2)";
     narrate({.text = fmt::format("{} is {}", number_of(id), state), .reason = reason});
   }
 }

@@ -31,7 +31,8 @@ struct narration {
   std::string reason = {}; ///< empty if the text has it
   /// The name of a difference from the Raft paper, if this is the first event that shows it.
   std::string_view difference = {};
-  bool is_detail = false; ///< it is no reply, crash, truncation or change of the leadership
+  bool is_detail = false;  ///< it is no reply, crash, truncation or change of the leadership
+  bool is_routine = false; ///< it only follows from another event of the same step, which matters more
 };
 
 /// A state that is worth drawing. The first is the one before all statements. Further statements only add

@@ -175,7 +175,8 @@ void runner::fire_election_timeout(replica_id id) {
   narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
                                jump / std::chrono::milliseconds(1)),
            .reason = "that ends its election timeout (section 5.2)",
-           .is_detail = true});
+           .is_detail = true,
+           .is_routine = true});
   cluster_.advance_clock(id, jump);
   run_until_idle();
 }
@@ -191,7 +192,8 @@ void runner::expire_stickiness(replica_id id) {
     narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
                                  (sticky_until - local_now) / std::chrono::milliseconds(1)),
              .reason = "after that long without a leader, it is free to vote (thesis 4.2.3)",
-             .is_detail = true});
+             .is_detail = true,
+             .is_routine = true});
     cluster_.advance_clock(id, sticky_until - local_now);
   }
   run_until_idle();
@@ -261,6 +263,11 @@ void runner::execute(const change_process& step) {
       if (cluster_.running(id))
         fail(fmt::format("replica {} is down", number_of(id)), "it is running");
       cluster_.wipe(id);
+      wiped_.insert(id);
+      narrate(
+          {.text = fmt::format("{} loses its disk", number_of(id)),
+           .reason =
+               "its term, its vote and its log are gone, which Raft assumes never to happen (section 2)"});
       break;
     }
   run_until_idle();

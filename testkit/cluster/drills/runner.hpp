@@ -149,6 +149,7 @@ class runner {
   const parsed_drill& drill_;
   run_options options_;
   std::map<replica_id, std::string_view> narrated_processes_;
+  std::set<replica_id> wiped_; ///< and not started since
   std::set<std::string_view> narrated_differences_;
   /// Why a message was sent: first by its sender, receiver and fields, and then by its number.
   std::map<std::tuple<replica_id, replica_id, std::string>, std::string> unsent_reasons_;

@@ -57,12 +57,21 @@ void write_log(json::json_writer& out, const raft::stored_state& state, raft::co
              });
 }
 
+/// The nextIndex of the paper, which moves only with a response. Troupe's runs ahead as it sends.
+log_index next_index_of(const raft::progress& peer) {
+  if (peer.state == raft::progress_state::replicate)
+    return peer.match + 1;
+  return peer.state == raft::progress_state::probe && !peer.inflights.empty()
+             ? peer.inflights.front().previous_index + 1
+             : peer.next;
+}
+
 /// The volatile state of figure 2 in the Raft paper.
 void write_role_state(json::json_writer& out, const raft::core& core, instant now) {
   if (const auto* const leader = core.as_leader()) {
     out.member("followers", leader->followers, [&](const raft::progress& peer) {
       out.member("number", number_of(peer.id));
-      out.member("next", peer.next.value);
+      out.member("next", next_index_of(peer).value);
       out.member("match", peer.match.value);
     });
     return;
@@ -150,6 +159,12 @@ std::vector<std::string> runner::violations() {
   for (const auto& violation : cluster_.verify())
     if (invariants.insert(violation.substr(0, violation.find(':'))).second)
       firsts.push_back(violation);
+  for (auto& text : firsts)
+    for (const auto& [name, number] : last_request_) {
+      const auto id = " of " + to_string(cluster_.request(number).client);
+      for (auto at = text.find(id); at != text.npos; at = text.find(id, at + 1))
+        text.replace(at, id.size(), " of client " + name);
+    }
   return firsts;
 }
 

@@ -566,6 +566,27 @@ class recognizer {
     return found;
   }
 
+  /// Whether a number grows with its sender's log. One that told a refusal would be small, or go up and down.
+  bool only_grows(const std::string& type, const std::string& name) const {
+    constexpr std::int64_t min_largest = 10; // more than any id or code
+    std::int64_t largest = 0;
+    bool has_risen = false, has_fallen = false;
+    for (const auto* run : runs_) {
+      std::map<replica_id, std::int64_t> latest;
+      for (const auto& item : run->peer_messages)
+        if (const auto found = std::ranges::find(item.body->fields, name, &field::name);
+            item.body->type == type) {
+          const auto number =
+              found == item.body->fields.end() ? -1 : static_cast<std::int64_t>(found->number.value_or(-1));
+          const auto before = std::exchange(latest.try_emplace(item.from, number).first->second, number);
+          has_risen = has_risen || number > before;
+          has_fallen = has_fallen || number < before || number < 0;
+          largest = std::max(largest, number);
+        }
+    }
+    return has_risen && !has_fallen && largest >= min_largest;
+  }
+
   /// Whether the pattern leaves no field in which a refusal could hide.
   bool is_plain(const pattern& vote, const message& example) const {
     const auto& request = result_.patterns.at(role::vote_request).front();
@@ -576,7 +597,8 @@ class recognizer {
              types_.at(vote.type).put_fields.contains(item.name) ||
              flag_value(example, item.name) == "(sender)" || value == "(receiver)" ||
              (!value.empty() && (!item.number || request.where.contains(item.name))) ||
-             sounds_like_log(item.name) || name_has(item.name, {"mid", "uuid", "seq", "time"});
+             sounds_like_log(item.name) || name_has(item.name, {"mid", "uuid", "seq", "time"}) ||
+             only_grows(vote.type, item.name);
     };
     return !verdict_flag(vote).empty() || announces_consent(vote.type) ||
            std::ranges::all_of(example.body->fields, is_explained);

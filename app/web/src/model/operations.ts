@@ -48,6 +48,8 @@ export interface Operation {
   /** 2 for the non-linearizable operation, 1 for the rest of the counterexample, 0 otherwise. */
   highlight: number;
   attempts: Attempt[];
+  /** Where most of its time has gone; the text is empty if that is not known. */
+  longestDelay: { time: number; text: string };
 }
 
 /** Foreign replicas show no log, so their writes are known by name. */
@@ -99,6 +101,7 @@ export class Operations {
     const [client, kind, key, value, expected, result] = ["client", "kind", "key", "value", "expected", "result"].map(int32);
     const [call, done, linearizationTime] = ["call", "done", "linearization_time"].map(float64);
     const [linearizationRow, index, outcome, highlight] = ["linearization_row", "index", "outcome", "highlight"].map(int32);
+    const [delay, delayText] = [float64("delay"), int32("delay_text")];
     this.all = Array.from(client, (_, i) => ({
       number: i,
       client: trace.text(client[i]),
@@ -116,6 +119,7 @@ export class Operations {
       outcome: outcome[i],
       highlight: highlight[i],
       attempts: [],
+      longestDelay: { time: delay[i], text: trace.text(delayText[i]) },
     }));
     const steps = trace.int32Column("attempt_step");
     const rows = trace.int32Column("attempt_row");

@@ -78,6 +78,8 @@ export interface Frame {
 export interface Narration {
   time: number;
   text: string;
+  /** It only follows from another event, which matters more. */
+  is_routine?: boolean;
   /** Set on the first event that shows this difference from the paper. */
   difference?: "pre_vote" | "stickiness" | "check_quorum" | "commit_notice" | "vote_commit" | "members";
 }

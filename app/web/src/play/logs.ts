@@ -10,7 +10,7 @@ function entryCell(entry: Entry, isCommitted: boolean): HTMLElement {
   const cell = element("div", `entry${isCommitted ? " committed" : ""}${entry.change ? " members" : ""}`);
   cell.append(element("b", "", String(entry.term)), element("span", "", ` ${entry.change ?? entry.text.replace(/^put /, "")}`));
   cell.title = `Entry ${entry.index} of term ${entry.term}: ${entry.text}`;
-  cell.style.setProperty("--colour", `var(--term-${entry.term % 6})`);
+  cell.style.setProperty("--colour", `var(--term-${entry.term % 8})`);
   return cell;
 }
 
@@ -44,7 +44,7 @@ export function drawLogs(frame: Frame, choice: Choice): void {
   const first = end - count + 1;
   const width = Math.min(widths.maxEntry, room / count);
   table.style.setProperty("--columns", `repeat(${count}, ${width}rem)`);
-  table.className = `${hasValues ? "" : "no-values"} ${width < 3.4 ? "narrow" : ""}`;
+  table.className = `${hasValues ? "" : "no-values"} ${width < 2.6 ? "narrow" : width < 4 ? "tight" : ""}`;
 
   const row = (className: string, texts: (string | number)[], log: HTMLElement) => {
     const made = element("div", className);

@@ -39,17 +39,25 @@ function drawControls(frame: Frame, choice: Choice, actions: Actions): void {
   find("#links").replaceChildren("Links", ...links, offer("isolate", "Cut all", `cut ${number} from all`), offer("heal", "Heal all", "heal", { disabled: !frame.cuts }));
 }
 
+/** What the paper calls Troupe's messages and their fields. */
+const paperNames: Record<string, string> = {
+  vote_request: "RequestVote", vote_reply: "RequestVote", pre_vote_request: "PreVote", pre_vote_reply: "PreVote", snapshot_chunk: "InstallSnapshot",
+  append_request: "AppendEntries", append_accepted: "AppendEntries", append_rejected: "AppendEntries",
+  previous_index: "prevLogIndex", previous_term: "prevLogTerm", last_index: "lastLogIndex", last_term: "lastLogTerm", granted: "voteGranted",
+};
+
 /** What tells a message from the others of its link, in few letters. */
 function labelOf(message: Message): string {
   const type = typeOf(message);
+  const name = paperNames[type] ?? type.replaceAll("_", " ");
   const indexes = (message.entries ?? []).map((entry) => entry.index);
-  if (type === "append_request") return indexes.length === 0 ? "heartbeat" : `append ${indexes.length > 1 ? "entries" : "entry"} ${[...new Set([indexes[0], indexes.at(-1)])].join("–")}`;
-  const words = type.replace("pre_", "pre-").replaceAll("_", " ");
-  return type.endsWith("vote_reply") ? words.replace(" reply", isRefusal(message) ? ": no" : ": yes") : words;
+  if (type === "append_request") return `${name} ${indexes.length === 0 ? "(heartbeat)" : [...new Set([indexes[0], indexes.at(-1)])].join("–")}`;
+  return /vote_reply|^append/.test(type) ? `${name}: ${isRefusal(message) ? "no" : "yes"}` : name;
 }
 
 function messageDetails(message: Message): HTMLElement {
-  const fields = message.text.slice(typeOf(message).length).replace(/ (\d+)/g, "=$1");
+  const nameOf = (field: string) => (field === "commit" && typeOf(message) === "append_request" ? "leaderCommit" : (paperNames[field] ?? field));
+  const fields = message.text.slice(typeOf(message).length).replace(/(\w+) (\d+)/g, (_, field: string, value: string) => `${nameOf(field)}=${value}`);
   const entries = (message.entries ?? []).map((entry) => element("p", "", `Entry ${entry.index} of term ${entry.term}: ${entry.text}`));
   return Object.assign(holding(element("div"), ...(message.reason ? [element("p", "", message.reason)] : []), ...entries, element("code", "", fields)), { id: "fields" });
 }
@@ -89,13 +97,40 @@ const differences: Record<NonNullable<Narration["difference"]>, string> = {
   members: "Changes of members. Section 6 of the paper changes the members in two phases, with a joint consensus. Troupe follows the thesis, and changes one voter at a time.",
 };
 
+/** Makes one event of those that several replicas have had for the same reason, at the same time. Each replica's events keep their order. */
+export function merged(events: Narration[]): Narration[] {
+  const groups: { key: string; event: Narration; replicas: string[] }[] = [];
+  events.forEach((event, i) => {
+    const [, replica = "", rest = ` ${i}`] = /^(\d+)( .*)$/s.exec(event.text) ?? [];
+    const key = event.time.toFixed(3) + rest;
+    const position = groups.map((group) => group.key).lastIndexOf(key);
+    const equal = groups[position];
+    const goesOn = (one: string) => groups.slice(position + 1).some((later) => later.replicas.includes(one));
+    if (!equal || equal.replicas.includes(replica) || (goesOn(replica) && equal.replicas.some(goesOn))) {
+      groups.push({ key, event, replicas: [replica] });
+      return;
+    }
+    if (goesOn(replica)) groups.push(...groups.splice(position, 1));
+    equal.replicas.push(replica);
+  });
+  return groups.map(({ event, replicas }) => {
+    const all = replicas.sort((a, b) => Number(a) - Number(b));
+    return all.length === 1 ? event : { ...event, text: event.text.replace(/^\d+/, `Each of ${all.slice(0, -1).join(", ")} and ${all.at(-1)}`) };
+  });
+}
+
 /** @param events  oldest first; the last `fresh` of them have led to this moment */
 function drawEvents(events: Narration[], fresh: number): void {
-  find("#events").replaceChildren(...events.map(({ time, text, difference }, i) => {
+  const item = ({ time, text, difference }: Narration, className: string) => {
     const [, act = text, reason = ""] = /^(.*?\banswers? .*?: .*?|.*?)(: .*)$/s.exec(text) ?? [];
-    const item = holding(element("li", i >= events.length - fresh ? "fresh" : ""), element("time", "", time.toFixed(3)), " ", element("b", "", act), reason);
-    return difference && i < events.length - fresh ? holding(item, element("p", "difference", differences[difference])) : item;
-  }).reverse());
+    const made = holding(element("li", className), element("time", "", time.toFixed(3)), " ", element("b", "", act), reason);
+    return difference && !className ? holding(made, element("p", "difference", differences[difference])) : made;
+  };
+  const [earlier, latest] = [events.slice(0, events.length - fresh), events.slice(events.length - fresh)].map((part) => merged(part).reverse());
+  const hasMain = latest.some((event) => !event.is_routine);
+  const isRoutine = (event: Narration) => hasMain && event.is_routine;
+  find("#events").replaceChildren(...latest.filter((event) => !isRoutine(event)).map((event) => item(event, "fresh")),
+    ...latest.filter(isRoutine).map((event) => item(event, "fresh routine")), ...earlier.map((event) => item(event, "")));
   find("#events").scrollTop = 0;
 }
 

@@ -38,7 +38,7 @@ export class Ring {
   /** @param flight_ms  the time in which messages that are gone fly to their receivers, and new ones leave; 0: at once */
   draw(frame: Frame, choice: Choice, flight_ms: number): void {
     const count = frame.replicas.length;
-    this.scale = Math.min(count <= 5 ? 1.4 : count <= 7 ? 1.15 : 1, 10 / count);
+    this.scale = Math.min(count <= 5 ? 1.4 : count <= 7 ? 1.25 : 1, 10 / count);
     const [ringWidth, ringHeight] = [halfWidth, halfHeight].map((half) => half - replicaRadius * this.scale);
     this.centres = frame.replicas.map((_, i) => [ringWidth * Math.sin((2 * Math.PI * i) / count), -ringHeight * Math.cos((2 * Math.PI * i) / count)]);
     this.motion = { duration: matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : flight_ms / 2, fill: "backwards" };
@@ -77,10 +77,10 @@ export class Ring {
     shape(group, "circle", { class: "timer", r: replicaRadius - 5, pathLength: 1, "stroke-dasharray": strokeDasharray })
       .animate({ strokeDasharray: [this.timers.get(number) ?? strokeDasharray, strokeDasharray] }, this.motion);
     this.timers.set(number, strokeDasharray);
-    shape(group, "text", { y: -25, class: "number" }, String(number));
-    shape(group, "text", { y: -6, "font-weight": 600, ...(name.length > 10 ? { textLength: 78, lengthAdjust: "spacingAndGlyphs" } : {}) }, name);
-    shape(group, "text", { y: 10 }, `term ${term}`);
-    shape(group, "text", { y: 25, class: "time" }, is_paused ? "paused" : hasTimer ? `${timer.toFixed(2)} s` : "");
+    shape(group, "text", { y: -26, class: "number" }, String(number));
+    shape(group, "text", { y: -8, "font-weight": 600, ...(name.length > 8 ? { textLength: 76, lengthAdjust: "spacingAndGlyphs" } : {}) }, name);
+    shape(group, "text", { y: 8 }, `term ${term}`);
+    shape(group, "text", { y: 24, class: "time" }, is_paused ? "paused" : hasTimer ? `${timer.toFixed(2)} s` : "");
     if (standing && standing !== name) shape(group, "text", { y: -replicaRadius - 3, class: "standing" }, standing);
     this.drawVotes(group, replica);
   }

@@ -102,6 +102,7 @@ export class Details {
     if (op.expected) fields.push(["expected", op.expected]);
     fields.push(["reply", [outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ") || "ok, no value"]);
     if (op.outcome !== Outcome.unanswered) fields.push(["latency", formatDuration(op.done - op.call)]);
+    if (op.longestDelay.text) fields.push(["longest part", `${formatDuration(op.longestDelay.time)}: ${op.longestDelay.text}`]);
     if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
     const redirects = op.attempts.filter((a) => a.step === Step.redirected).length;
     const requests = op.attempts.filter((a) => a.step === Step.requested).length;

@@ -1,5 +1,6 @@
 #include "test/support/property.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
+#include "testkit/cluster/drills/session.hpp"
 
 #include <algorithm>
 
@@ -41,6 +42,19 @@ TEST_CASE("drill: satisfied expectations report no failure") {
             "start 3 replicas\nelect 1\ndeliver all\nexpect leader 1\nexpect term all: 1\nexpect log all: 1\n"
             "expect commit 1: 1\nexpect role 2 3: follower\nexpect follows all: 1\nexpect vote 2: 1\n"
             "expect no append_request in flight\nexpect 2 vote_request sent\n") == "");
+}
+
+TEST_CASE("drill: the narrator tells that a replica has resumed before what it then does") {
+  std::vector<std::string> events;
+  const auto narrator = [&](const narration& event) {
+    if (event.text.starts_with("3 "))
+      events.push_back(event.text);
+  };
+  session played("s.txt", {.narrator = narrator});
+  REQUIRE_FALSE(played.add("start 3 replicas\npause 3\nelect 1\nrun 100 ms\nresume 3\n"));
+  REQUIRE(events.size() > 2);
+  CHECK(events[0] == "3 is paused");
+  CHECK(events[1] == "3 is running");
 }
 
 TEST_CASE("drill: a failed expectation reports the line and the expected and actual values") {

@@ -1,0 +1,157 @@
+// Each planted cause of a delay is named, in the trace of a cluster of nodes.
+
+#include "test/support/process.hpp"
+#include "testkit/check/trace/delays.hpp"
+#include "testkit/cluster/doctest_fixture.hpp"
+
+#include <fstream>
+
+namespace troupe::test::delays_test {
+
+using namespace std::chrono_literals;
+
+namespace {
+
+/// A request at the leader or at a follower.
+struct scene {
+  testkit::test_cluster& cluster;
+  replica_id leader, follower, other, at;
+
+  const testkit::tracked_request& submit(const std::string& name) {
+    return cluster.request(cluster.submit(name == "GET" ? command{name, "k"} : command{name, "k", "v"},
+                                          testkit::first_client, at));
+  }
+};
+
+/// @param plant  causes the trouble, submits the request, and returns it with the text that its delay must
+/// have
+void check_cause(
+    std::string_view stage,
+    const std::function<std::pair<const testkit::tracked_request*, std::string>(scene&)>& plant) {
+  for (const bool is_at_leader : {true, false}) {
+    CAPTURE(is_at_leader);
+    const temp_directory directory;
+    std::string mid, expected;
+    duration took{0};
+    {
+      testkit::test_cluster cluster({.trace_file = directory / "trace"});
+      const auto leader = cluster.elect();
+      auto others = cluster.ids();
+      std::erase(others, leader);
+      cluster.run_for(1s);
+      scene planted{cluster, leader, others[0], others[1], is_at_leader ? leader : others[0]};
+      const auto [request, text] = plant(planted);
+      cluster.run_for(10s);
+      std::tie(mid, expected, took) =
+          std::tuple(request->mid, text, request->replied_at.value() - request->sent_at);
+    }
+    std::ifstream file(directory / "trace");
+    const trace::timeline run({trace::read(std::string(std::istreambuf_iterator<char>(file), {}))});
+    const auto all = trace::answered_requests(run);
+    const auto request = std::ranges::find(all, mid, &trace::answered_request::mid);
+    REQUIRE(request != all.end());
+    CHECK(std::abs(request->ended_at() - request->began_at() - took.count()) < 1'000);
+    const auto longest = trace::delay_finder(run).explain(*request).at(0);
+    CHECK_MESSAGE(longest.stage == stage, longest.text);
+    CHECK_MESSAGE(longest.text.find(expected) != std::string::npos, longest.text, " lacks ", expected);
+    CHECK(longest.ns > took.count() * 9 / 10);
+    CHECK(took > 300ms);
+  }
+}
+
+} // namespace
+
+TEST_CASE("delays: a slow apply, and a slow read") {
+  check_cause("state_machine", [](scene& in) {
+    in.cluster.set_call_times(in.leader, {.apply = 800ms});
+    return std::pair(&in.submit("SET"), "the state machine of " + to_string(in.leader));
+  });
+  check_cause("state_machine", [](scene& in) {
+    in.cluster.set_call_times(in.at, {.read = 800ms});
+    return std::pair(&in.submit("GET"), "the state machine of " + to_string(in.at));
+  });
+}
+
+TEST_CASE("delays: a slow request ahead in the queue") {
+  for (const std::string ahead : {"GET", "SET"})
+    check_cause("queue", [&](scene& in) {
+      in.cluster.set_call_times(in.at, {.apply = 800ms, .read = 800ms});
+      const auto mid = in.submit(ahead).mid;
+      in.cluster.run_for(50ms);
+      in.cluster.set_call_times(in.at, {});
+      return std::pair(&in.submit("GET"),
+                       "behind the request " + mid + ", in the state machine of " + to_string(in.at));
+    });
+}
+
+TEST_CASE("delays: many requests ahead in the queue are one cause") {
+  check_cause("queue", [](scene& in) {
+    in.cluster.set_call_times(in.at, {.read = 10ms});
+    for (int i = 0; i < 80; ++i)
+      in.submit("GET");
+    return std::pair(&in.submit("GET"), " more, in the state machine of " + to_string(in.at));
+  });
+}
+
+TEST_CASE("delays: a hung state machine that costs the leader its office") {
+  check_cause("queue", [](scene& in) {
+    in.cluster.set_call_times(in.leader, {.apply = 8s});
+    in.submit("SET");
+    in.cluster.run_for(50ms);
+    in.at = in.at == in.leader ? in.other : in.at; // one of the two wins
+    return std::pair(&in.submit("SET"), "in the state machine of " + to_string(in.leader));
+  });
+}
+
+TEST_CASE("delays: a slow sync") {
+  check_cause("sync", [](scene& in) {
+    in.cluster.crash(in.other);
+    in.cluster.set_storage_latency(in.at, 500ms);
+    return std::pair(&in.submit("SET"), "the disk of " + to_string(in.at));
+  });
+}
+
+TEST_CASE("delays: a slow link") {
+  for (const std::string name : {"GET", "SET"})
+    check_cause("link", [&](scene& in) {
+      for (const auto to : in.cluster.ids())
+        if (to != in.at)
+          in.cluster.network().set_quality(in.at, to, testkit::link_quality{.delay = 400ms});
+      return std::pair(&in.submit(name), "the link from " + to_string(in.at));
+    });
+}
+
+TEST_CASE("delays: a read on a slow link, which also holds up the log") {
+  check_cause("link", [](scene& in) {
+    in.at = in.at == in.leader ? in.other : in.at;
+    in.cluster.network().set_quality(in.at, in.leader, testkit::link_quality{.delay = 900ms});
+    for (duration delay{0}; delay < 4s; delay += 10ms)
+      in.cluster.schedule_at(in.cluster.now() + delay, [&cluster = in.cluster, leader = in.leader] {
+        cluster.submit({"SET", "k", "v"}, testkit::first_client, leader);
+      });
+    return std::pair(&in.submit("GET"), "the link from " + to_string(in.at));
+  });
+}
+
+TEST_CASE("delays: a paused process") {
+  for (const bool pauses_leader : {true, false})
+    check_cause("paused", [&](scene& in) {
+      const auto victim = pauses_leader ? in.leader : in.follower;
+      in.cluster.crash(in.other);
+      in.cluster.pause(victim);
+      in.cluster.schedule_at(in.cluster.now() + 500ms,
+                             [&cluster = in.cluster, victim] { cluster.resume(victim); });
+      return std::pair(&in.submit("SET"), to_string(victim) + " was paused");
+    });
+}
+
+TEST_CASE("delays: an election") {
+  for (const std::string name : {"GET", "SET"})
+    check_cause("election", [&](scene& in) {
+      in.cluster.pause(in.leader);
+      in.at = in.at == in.leader ? in.other : in.at; // one of the two wins
+      return std::pair(&in.submit(name), "the leader " + to_string(in.leader) + " was paused");
+    });
+}
+
+} // namespace troupe::test::delays_test
