@@ -1,6 +1,7 @@
 #include "actors/disk/snapshot_file.hpp"
 
 #include "actors/disk/recover.hpp"
+#include "protocol/allocation.hpp"
 #include "protocol/encoding.hpp"
 #include "protocol/invariant.hpp"
 
@@ -9,7 +10,6 @@
 #include <zstd_errors.h>
 
 #include <algorithm>
-#include <new>
 #include <optional>
 #include <utility>
 
@@ -96,13 +96,7 @@ raft::snapshot_ptr snapshot_file::open(file_system& files, const std::string& na
   return trailer.is_at_end() ? snapshot : nullptr;
 }
 
-/// Treats a failed allocation of Zstandard as one of `new`. It must not pass for damage.
-[[noreturn]] static void fail_allocation() {
-  if (const auto handler = std::get_new_handler())
-    handler();
-  throw std::bad_alloc();
-}
-
+/// A failed allocation of Zstandard must not pass for damage.
 static std::size_t check_allocation(std::size_t zstd_result) {
   if (ZSTD_getErrorCode(zstd_result) == ZSTD_error_memory_allocation)
     fail_allocation();

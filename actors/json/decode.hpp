@@ -2,12 +2,9 @@
 // Converts parsed JSON to messages. Private to actors/json.
 
 #include "actors/json/codec.hpp"
-
-#include <rapidjson/document.h>
+#include "actors/json/rapidjson.hpp"
 
 namespace troupe::json {
-
-using json_value = rapidjson::Value;
 
 decode_result read_message(const json_value& root, const directory& replicas, const limits& transport);
 

@@ -13,7 +13,7 @@ namespace {
 /// accepts lone low surrogates, so a leader could append an entry that every follower rejects.
 class validating_handler {
  public:
-  explicit validating_handler(rapidjson::Document& document) : document_(document) {}
+  explicit validating_handler(json_document& document) : document_(document) {}
 
   /// The reason why this handler aborted parsing, if it did.
   std::optional<decode_error_kind> error() const { return error_; }
@@ -57,7 +57,7 @@ class validating_handler {
     return is_utf8({text, size}) || stop(decode_error_kind::not_utf8);
   }
 
-  rapidjson::Document& document_;
+  json_document& document_;
   std::size_t depth_ = 0;
   std::optional<decode_error_kind> error_;
 };
@@ -81,7 +81,7 @@ std::variant<const json_value*, decode_error> codec::parser::parse(std::string_v
   validating_handler handler(document_);
   rapidjson::InsituStringStream stream(text_.data());
   rapidjson::ParseResult result;
-  auto generate = [&](rapidjson::Document&) {
+  auto generate = [&](json_document&) {
     result = reader_.Parse<rapidjson::kParseInsituFlag | rapidjson::kParseIterativeFlag>(stream, handler);
     return !result.IsError();
   };

@@ -2,15 +2,12 @@
 // Wraps RapidJSON with limits for untrusted input. Private to actors/json.
 
 #include "actors/json/codec.hpp"
+#include "actors/json/rapidjson.hpp"
 
-#include <rapidjson/document.h>
-#include <rapidjson/reader.h>
 #include <variant>
 #include <vector>
 
 namespace troupe::json {
-
-using json_value = rapidjson::Value;
 
 /// Parses a copy of the input in situ. DOM nodes come from a pool that is reused between messages.
 class codec::parser {
@@ -25,9 +22,9 @@ class codec::parser {
 
   std::vector<char> text_;
   std::vector<char> pool_memory_ = std::vector<char>(pool_bytes);
-  rapidjson::MemoryPoolAllocator<> pool_{pool_memory_.data(), pool_memory_.size()};
-  rapidjson::Document document_{&pool_};
-  rapidjson::Reader reader_;
+  pool_allocator pool_{pool_memory_.data(), pool_memory_.size()};
+  json_document document_{&pool_};
+  sax_reader reader_;
 };
 
 } // namespace troupe::json

@@ -1,13 +1,13 @@
 #include "actors/json/simulator_codec.hpp"
 
 #include "actors/json/keys.hpp"
+#include "actors/json/rapidjson.hpp"
 #include "actors/json/writer.hpp"
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
 #include <rapidjson/error/en.h>
-#include <rapidjson/reader.h>
 
 namespace troupe::json {
 
@@ -121,7 +121,7 @@ std::optional<envelope> parse_envelope(std::string_view datagram, std::string& e
   // Parsing one copy in situ is cheaper than copying each string.
   std::string copy(datagram);
   rapidjson::InsituStringStream stream(copy.data());
-  rapidjson::Reader reader;
+  sax_reader reader;
   envelope_handler handler;
   // Parse iteratively, so that deep nesting cannot overflow the stack.
   constexpr unsigned flags =

@@ -1,6 +1,6 @@
 #include "actors/json/writer.hpp"
 
-#include <rapidjson/prettywriter.h>
+#include "actors/json/rapidjson.hpp"
 
 namespace troupe::json {
 
@@ -13,7 +13,7 @@ struct json_writer::impl {
 
     std::string& out;
   };
-  using compact_writer = rapidjson::Writer<string_stream>;
+  using compact_writer = sax_writer<string_stream>;
 
   impl(std::string& out, layout chosen) : stream{out}, style(chosen), writer(stream, &allocator) {
     writer.SetIndent(' ', 2);
@@ -34,8 +34,8 @@ struct json_writer::impl {
 
   string_stream stream;
   layout style;
-  rapidjson::CrtAllocator allocator;
-  rapidjson::PrettyWriter<string_stream> writer;
+  checked_allocator allocator;
+  pretty_writer<string_stream> writer;
 };
 
 json_writer::json_writer(std::string& out, layout style) : impl_(std::make_unique<impl>(out, style)) {}

@@ -1,24 +1,22 @@
 #include "actors/trace/reader.hpp"
 
+#include "actors/json/rapidjson.hpp"
 #include "actors/trace/recorder.hpp"
 
 #include <algorithm>
 #include <charconv>
 #include <fmt/format.h>
-#include <rapidjson/document.h>
 #include <rapidjson/error/en.h>
-#include <rapidjson/stringbuffer.h>
-#include <rapidjson/writer.h>
 
 namespace troupe::trace {
 
 namespace {
 
-using json_value = rapidjson::Value;
+using json::json_value;
 
 std::string print_json(const json_value& node) {
-  rapidjson::StringBuffer buffer;
-  rapidjson::Writer<rapidjson::StringBuffer> writer(buffer);
+  json::string_buffer buffer;
+  json::sax_writer<json::string_buffer> writer(buffer);
   node.Accept(writer);
   return {buffer.GetString(), buffer.GetSize()};
 }
@@ -65,7 +63,7 @@ bool nests_too_deep(std::string_view line) {
   return false;
 }
 
-void parse_line(rapidjson::Document& document, std::string_view line) {
+void parse_line(json::json_document& document, std::string_view line) {
   if (line.size() > max_line_bytes)
     throw read_error("is too long");
   if (nests_too_deep(line))
@@ -179,7 +177,7 @@ trace_record to_record(const json_value& document) {
 }
 
 void read_header(recording& result, std::string_view line) {
-  rapidjson::Document document;
+  json::json_document document;
   try {
     parse_line(document, line);
     if (text_of(document, "event") != "header" || !document.HasMember("format"))
@@ -252,14 +250,14 @@ std::string value::print() const {
   });
   if (plain)
     return text;
-  rapidjson::StringBuffer buffer;
-  rapidjson::Writer<rapidjson::StringBuffer> writer(buffer);
+  json::string_buffer buffer;
+  json::sax_writer<json::string_buffer> writer(buffer);
   writer.String(text.data(), static_cast<rapidjson::SizeType>(text.size()));
   return {buffer.GetString(), buffer.GetSize()};
 }
 
 value parse(const std::string& text) {
-  rapidjson::Document document;
+  json::json_document document;
   document.Parse<parse_flags>(text.data(), text.size());
   return document.HasParseError() ? value{} : convert(document);
 }
@@ -272,7 +270,7 @@ std::vector<std::string> describe_decisions(const trace_record& record, const re
 }
 
 trace_record read_line(std::string_view line) {
-  rapidjson::Document document;
+  json::json_document document;
   parse_line(document, line);
   return to_record(document);
 }

@@ -29,6 +29,36 @@ sim_result run_short_scenario(const std::string& fault, const std::string& scena
                         dir.write("short.json", scenario)});
 }
 
+/// Runs the simulator under a rising limit of its address space, until it no longer reports a shortage.
+/// Expects that run to end with `final_status`, and returns its standard error.
+std::string run_with_more_and_more_memory(const temp_directory& dir, const std::string& arguments,
+                                          int final_status) {
+  bool has_started = false;
+  bool was_out_of_memory = false;
+  for (int kilobytes = 11'000;; kilobytes += 1'000) {
+    CAPTURE(kilobytes);
+    REQUIRE(kilobytes < 1'000'000);
+    const auto command = "ulimit -v " + std::to_string(kilobytes) + "; exec '" TROUPE_SIM "' " + arguments;
+    const auto run = run_process(dir, {"/bin/sh", "-c", command});
+    CAPTURE(run.err);
+    if (run.status == 127) // the dynamic loader failed
+      continue;
+    constexpr int stack_allocation_failed = 1'000 + SIGSEGV; // the program cannot handle this
+    const bool cannot_throw = run.err == "terminate called without an active exception\n"; // nor this
+    if (!has_started && (run.status == stack_allocation_failed || cannot_throw))
+      continue;
+    has_started = true;
+    const bool is_out_of_memory = run.err == "troupe-sim: out of memory\n";
+    if (!is_out_of_memory && !run.err.starts_with("troupe-sim: cannot start a thread: ")) {
+      CHECK(run.status == final_status);
+      CHECK(was_out_of_memory);
+      return run.err;
+    }
+    CHECK(run.status == 2);
+    was_out_of_memory |= is_out_of_memory;
+  }
+}
+
 /// Expects exit status 2 and a one-line error.
 void expect_rejected(const temp_directory& dir, const std::vector<std::string>& arguments,
                      const std::string& expected_error) {
@@ -353,34 +383,17 @@ TEST_CASE("a fail fraction outside the tests object causes a warning") {
 TEST_CASE("out-of-memory errors on any thread and thread creation failures are reported" *
           doctest::skip(is_sanitized)) {
   const temp_directory dir;
-  std::set<std::string> errors;
-  int status = 2;
-  for (int kilobytes = 11'000; status == 2; kilobytes += 1'000) {
-    REQUIRE(kilobytes < 1'000'000);
-    const auto run = run_process(dir, {"/bin/sh", "-c",
-                                       "ulimit -v " + std::to_string(kilobytes) +
-                                           "; exec '" TROUPE_SIM "' simple-1 --seed 1 --trace t.jsonl"});
-    if (run.status == 127) // the dynamic loader failed
-      continue;
-    constexpr int stack_allocation_failed = 1'000 + SIGSEGV; // the program cannot handle this
-    if (run.status == stack_allocation_failed && errors.empty())
-      continue;
-    const bool cannot_throw = run.err == "terminate called without an active exception\n"; // nor this
-    if (cannot_throw && errors.empty())
-      continue;
-    CAPTURE(kilobytes);
-    CAPTURE(run.err);
-    status = run.status;
-    CHECK((status == 0 || status == 2));
-    if (status == 2)
-      errors.insert(run.err);
-  }
-  CHECK(status == 0);
-  CHECK(errors.contains("troupe-sim: out of memory\n"));
-  for (const auto& line : errors)
-    CHECK_MESSAGE(
-        (line == "troupe-sim: out of memory\n" || line.starts_with("troupe-sim: cannot start a thread: ")),
-        line);
+  run_with_more_and_more_memory(dir, "simple-1 --seed 1 --trace t.jsonl", 0);
+}
+
+TEST_CASE("running out of memory inside the JSON parser is reported" * doctest::skip(is_sanitized)) {
+  const temp_directory dir;
+  std::string zeros; // two bytes each, and sixteen in the parser
+  for (int count = 0; count < 400'000; ++count)
+    zeros += "0,";
+  dir.write("large.json", R"({"x": [)" + zeros + "0]}");
+  CHECK(run_with_more_and_more_memory(dir, "large.json", 2) ==
+        "troupe-sim: large.json: x is not a field of a scenario\n");
 }
 
 TEST_CASE("a second signal aborts a virtual run, and ignored signals stay ignored") {

@@ -1,5 +1,6 @@
 #include "testkit/course/maelstrom.hpp"
 
+#include "actors/json/rapidjson.hpp"
 #include "actors/json/writer.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/course/client_pool.hpp"
@@ -7,7 +8,6 @@
 #include <algorithm>
 #include <charconv>
 #include <fmt/format.h>
-#include <rapidjson/document.h>
 
 namespace troupe::course::maelstrom {
 
@@ -33,7 +33,7 @@ std::optional<replica_id> id_of(std::string_view name) {
 }
 
 /// A string or a number as text. Some languages have only floating-point numbers, so 7.0 is "7".
-std::optional<std::string> scalar(const rapidjson::Value& object, const char* name) {
+std::optional<std::string> scalar(const json::json_value& object, const char* name) {
   const auto found = object.FindMember(name);
   if (found == object.MemberEnd())
     return std::nullopt;
@@ -43,7 +43,7 @@ std::optional<std::string> scalar(const rapidjson::Value& object, const char* na
   return value.IsNumber() ? std::optional(fmt::format("{:.17g}", value.GetDouble())) : std::nullopt;
 }
 
-void read_reply(const rapidjson::Value& body, json::envelope& message) {
+void read_reply(const json::json_value& body, json::envelope& message) {
   message.kind = message.type == "error" ? json::message_kind::fail : json::message_kind::ok;
   message.mid = scalar(body, "in_reply_to");
   message.value = scalar(body, "value");
@@ -74,7 +74,7 @@ std::string write_message(replica_id from, replica_id to, Fill fill_body) {
 } // namespace
 
 std::optional<json::envelope> parse(std::string_view line, std::string& error) {
-  rapidjson::Document document;
+  json::json_document document;
   // Parse iteratively, so that deep nesting cannot overflow the stack.
   document.Parse<rapidjson::kParseIterativeFlag>(line.data(), line.size());
   if (document.HasParseError() || !document.IsObject()) {

@@ -13,7 +13,7 @@ namespace troupe::course {
 
 namespace {
 
-std::string_view text_of(const rapidjson::Value& string) {
+std::string_view text_of(const json::json_value& string) {
   return {string.GetString(), string.GetStringLength()};
 }
 
@@ -27,8 +27,8 @@ std::string line_and_column(std::string_view text, std::size_t offset) {
 
 } // namespace
 
-rapidjson::Document parse_json(std::string_view text, const std::string& origin) {
-  rapidjson::Document document;
+json::json_document parse_json(std::string_view text, const std::string& origin) {
+  json::json_document document;
   // Parse iteratively, so that deep nesting cannot overflow the stack.
   document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
   if (document.HasParseError())
@@ -37,7 +37,7 @@ rapidjson::Document parse_json(std::string_view text, const std::string& origin)
   return document;
 }
 
-scenario_fields::scenario_fields(const rapidjson::Value& object, std::string origin, std::string path)
+scenario_fields::scenario_fields(const json::json_value& object, std::string origin, std::string path)
     : object_(object), origin_(std::move(origin)), path_(std::move(path)) {
   if (!object_.IsObject())
     throw scenario_error(
@@ -57,7 +57,7 @@ void scenario_fields::allow_only(std::initializer_list<std::string_view> names) 
 
 bool scenario_fields::has(std::string_view name) const { return object_.HasMember(std::string(name)); }
 
-const rapidjson::Value& scenario_fields::at(std::string_view name) const {
+const json::json_value& scenario_fields::at(std::string_view name) const {
   const auto found = object_.FindMember(std::string(name));
   if (found == object_.MemberEnd())
     reject(name, "is missing");
@@ -90,7 +90,7 @@ void scenario_fields::reject(std::string_view name, const std::string& error) co
   throw scenario_error(fmt::format("{}: {}{}{} {}", origin_, path_, path_.empty() ? "" : ".", name, error));
 }
 
-std::string validate_number(const rapidjson::Value& value, double low, double high) {
+std::string validate_number(const json::json_value& value, double low, double high) {
   if (!value.IsNumber() || !(value.GetDouble() >= low) || !(value.GetDouble() <= high))
     return fmt::format("must be a number from {} to {}", low, high);
   return {};

@@ -1,7 +1,7 @@
 #pragma once
 // Strict access to JSON fields: checks types and ranges, and rejects unknown and duplicate fields.
 
-#include <rapidjson/document.h>
+#include "actors/json/rapidjson.hpp"
 
 #include <cstdint>
 #include <initializer_list>
@@ -11,20 +11,20 @@
 namespace troupe::course {
 
 /// Throws scenario_error with the origin, the line and the column.
-rapidjson::Document parse_json(std::string_view text, const std::string& origin);
+json::json_document parse_json(std::string_view text, const std::string& origin);
 
 /// An object in a scenario file. `path` is its location, such as `tests.benchmarks`, and is empty for the
 /// root. Errors throw scenario_error with the origin and path.
 class scenario_fields {
  public:
-  scenario_fields(const rapidjson::Value& object, std::string origin, std::string path);
+  scenario_fields(const json::json_value& object, std::string origin, std::string path);
 
   /// Rejects duplicate fields and fields that are not in `names`.
   void allow_only(std::initializer_list<std::string_view> names) const;
 
   bool has(std::string_view name) const;
   /// A required field.
-  const rapidjson::Value& at(std::string_view name) const;
+  const json::json_value& at(std::string_view name) const;
   /// A number in [low, high], or `fallback` if the field is missing.
   double number(std::string_view name, double low, double high, double fallback) const;
   /// A required number in [low, high].
@@ -38,12 +38,12 @@ class scenario_fields {
   [[noreturn]] void reject(std::string_view name, const std::string& error) const;
 
  private:
-  const rapidjson::Value& object_;
+  const json::json_value& object_;
   std::string origin_;
   std::string path_;
 };
 
 /// Returns an empty string if `value` is a number in [low, high], otherwise an error message.
-std::string validate_number(const rapidjson::Value& value, double low, double high);
+std::string validate_number(const json::json_value& value, double low, double high);
 
 } // namespace troupe::course

@@ -1,11 +1,11 @@
 #include "testkit/diagnosis/message_body.hpp"
 
+#include "actors/json/rapidjson.hpp"
 #include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <charconv>
 #include <fmt/format.h>
-#include <rapidjson/document.h>
 #include <span>
 #include <utility>
 
@@ -13,7 +13,7 @@ namespace troupe::diagnosis {
 
 namespace {
 
-using json_node = rapidjson::Value;
+using json_node = json::json_value;
 
 /// A deeper or larger object is data, such as a log, and not a part of the message's schema.
 constexpr int max_field_depth = 3;
@@ -24,7 +24,7 @@ constexpr int max_search_depth = 32;
 constexpr std::size_t max_field_bytes = 1024;
 
 /// Parses without recursion, so that deep nesting cannot overflow the stack. Python writes NaN and Infinity.
-bool parse_container(rapidjson::Document& document, std::string_view text) {
+bool parse_container(json::json_document& document, std::string_view text) {
   constexpr unsigned flags = rapidjson::kParseIterativeFlag | rapidjson::kParseNanAndInfFlag;
   const auto first = text.find_first_not_of(" \t\r\n");
   return first != text.npos && (text[first] == '{' || text[first] == '[') &&
@@ -102,7 +102,7 @@ class body_reader {
  private:
   void add_field(std::string name, const json_node& node, int depth) {
     if (node.IsString() && depth < max_field_depth)
-      if (rapidjson::Document decoded; parse_container(decoded, view_of(node)))
+      if (json::json_document decoded; parse_container(decoded, view_of(node)))
         return add_field(std::move(name), decoded, depth);
     if (node.IsObject() && depth < max_field_depth && size_of(node) > 0 && size_of(node) <= max_nested_fields)
       return add_members(node, name + '.', depth + 1);
@@ -176,7 +176,7 @@ class body_reader {
     has_get_ = has_get_ || text == "get" || text == "read";
     if (find_value(text) || words_.others.contains(text) || is_uuid(text))
       return;
-    if (rapidjson::Document decoded; parse_container(decoded, text))
+    if (json::json_document decoded; parse_container(decoded, text))
       return search(decoded, depth + 1);
     note_undecoded(text.size()); // even if it shows values: a fragment may end in the middle of another
     for (auto word = text.begin(); word != text.end();) {
@@ -227,7 +227,7 @@ bool message_body::carries(put_index put) const { return std::ranges::binary_sea
 
 message_body read_body(std::string_view bytes, const client_words& words, replica_id receiver) {
   message_body body;
-  rapidjson::Document document;
+  json::json_document document;
   if (!parse_container(document, bytes) || !document.IsObject()) {
     body.undecoded_bytes = bytes.size();
     return body;

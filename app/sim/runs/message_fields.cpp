@@ -1,5 +1,6 @@
 #include "app/sim/runs/message_fields.hpp"
 
+#include "actors/json/rapidjson.hpp"
 #include "actors/trace/recorder.hpp"
 #include "protocol/types.hpp"
 
@@ -8,14 +9,13 @@
 #include <cctype>
 #include <charconv>
 #include <fmt/format.h>
-#include <rapidjson/document.h>
 #include <span>
 
 namespace troupe::sim {
 
 namespace {
 
-using json_node = rapidjson::Value;
+using json_node = json::json_value;
 
 /// The usual names of the sender's term, most likely first, in the form that `normalized_name` returns.
 constexpr std::array<std::string_view, 13> term_names = {
@@ -26,7 +26,7 @@ constexpr std::array<std::string_view, 2> leader_names = {"leader", "leaderid"};
 constexpr int max_term_depth = 2;
 
 /// Parses without recursion, so that deep nesting cannot overflow the stack. Python writes NaN and Infinity.
-bool parse_object(rapidjson::Document& document, std::string_view text) {
+bool parse_object(json::json_document& document, std::string_view text) {
   constexpr unsigned flags = rapidjson::kParseIterativeFlag | rapidjson::kParseNanAndInfFlag;
   return !text.empty() && !document.Parse<flags>(text.data(), text.size()).HasParseError() &&
          document.IsObject();
@@ -99,7 +99,7 @@ std::optional<std::uint64_t> guess_term(const json_node& object, int depth) {
   for (const auto& item : object.GetObject()) {
     if (names_log_entries(item.name))
       continue;
-    rapidjson::Document decoded; // some replicas encode their payload as a string
+    json::json_document decoded; // some replicas encode their payload as a string
     const bool is_encoded = item.value.IsString() && view_of(item.value).starts_with('{') &&
                             parse_object(decoded, view_of(item.value));
     const json_node& nested = is_encoded ? decoded : item.value;
@@ -145,7 +145,7 @@ message_fields read_maelstrom_fields(const json_node& body) {
 } // namespace
 
 message_fields read_fields(std::string_view bytes) {
-  rapidjson::Document message;
+  json::json_document message;
   if (!parse_object(message, bytes)) {
     message_fields fields;
     fields.type = trace::peek_member(bytes, "type");

@@ -1,10 +1,10 @@
+#include "actors/json/rapidjson.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
-#include <rapidjson/document.h>
 #include <rapidjson/error/en.h>
 
 namespace troupe::history {
@@ -18,7 +18,7 @@ constexpr std::array native_completions{completion::ok, completion::refused, com
 /// One JSON object. Tracks the fields that were read, in order to reject the others.
 class json_line {
  public:
-  json_line(const rapidjson::Value& object, std::size_t line_number)
+  json_line(const json::json_value& object, std::size_t line_number)
       : object_(object), line_number_(line_number) {
     if (!object.IsObject())
       reject("is not an object");
@@ -83,7 +83,7 @@ class json_line {
   }
 
  private:
-  const rapidjson::Value* find(const char* name) {
+  const json::json_value* find(const char* name) {
     known_fields_.emplace_back(name);
     const auto member = object_.FindMember(name);
     if (member == object_.MemberEnd())
@@ -92,7 +92,7 @@ class json_line {
     return &member->value;
   }
 
-  const rapidjson::Value& object_;
+  const json::json_value& object_;
   std::size_t line_number_;
   std::vector<std::string_view> known_fields_;
   std::size_t found_ = 0;
@@ -143,7 +143,7 @@ operation read_operation(json_line& line, std::size_t line_number) {
 /// Reuses one memory pool for all lines.
 class json_parser {
  public:
-  const rapidjson::Value& parse(std::string_view line, std::size_t line_number) {
+  const json::json_value& parse(std::string_view line, std::size_t line_number) {
     document_.SetNull();
     pool_.Clear();
     // Parse iteratively, so that deep nesting cannot overflow the stack.
@@ -156,8 +156,8 @@ class json_parser {
 
  private:
   std::vector<char> memory_ = std::vector<char>(std::size_t{16} << 10U);
-  rapidjson::MemoryPoolAllocator<> pool_{memory_.data(), memory_.size()};
-  rapidjson::Document document_{&pool_};
+  json::pool_allocator pool_{memory_.data(), memory_.size()};
+  json::json_document document_{&pool_};
 };
 
 } // namespace
