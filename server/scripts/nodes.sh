@@ -55,6 +55,15 @@ signal() {
   for name; do kill -s "$signal" "$(pid_of "$name")" 2>/dev/null || true; done
 }
 
+# pause_process NAME...: returns once all their threads have stopped, which the signal alone does not ensure.
+pause_process() {
+  local name
+  signal STOP "$@"
+  for name; do
+    while grep -qs '^State:.[RSD]' "/proc/$(pid_of "$name")"/task/*/status; do sleep 0.01; done
+  done
+}
+
 # The main thread can be a zombie while the other threads still hold the process's ports.
 has_exited() { ! grep -Eqs '^State:.[^Z]|^Threads:.([2-9]|1[0-9])' "/proc/$(pid_of "$1")/status"; }
 

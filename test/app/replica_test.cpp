@@ -161,7 +161,7 @@ TEST_CASE("troupe-replica: resumes after SIGSTOP and SIGCONT") {
   replica_process replica(sim.arguments, sim.working_dir);
   CHECK(is_hello(sim.receive()));
   for (int i = 0; i < 3; ++i) {
-    replica.signal(SIGSTOP);
+    pause_process(replica.id());
     sim.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
     replica.signal(SIGCONT);
     CHECK(sim.receive().find("\"type\":\"fail\"") != std::string::npos);

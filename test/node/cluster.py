@@ -1,8 +1,9 @@
-"""Processes of tally_node, for faults.py, troubles.py and bench.py."""
+"""Processes of tally_node, for the other scripts in this directory."""
 
 import os
 import pathlib
 import select
+import signal
 import subprocess
 import time
 
@@ -44,6 +45,15 @@ class Node:
         if self.process.returncode != 0:
             raise Failure(f"{self.name} has exited with status {self.process.returncode}; see {self.log}")
         self.process = None
+
+    def pause(self):
+        """Returns once all threads have stopped. After the signal, they may still run for long enough to answer a request."""
+        self.process.send_signal(signal.SIGSTOP)
+        wait_for(lambda: self.process.poll() is not None or os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOHANG | os.WNOWAIT),
+                 f"{self.name} to stop")
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
 
     def send(self, line):
         print(line, file=self.process.stdin, flush=True)

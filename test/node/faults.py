@@ -14,7 +14,6 @@ import pathlib
 import random
 import resource
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -135,9 +134,9 @@ class Faults:
         self._start(self._nodes)
 
     def pause(self, victim):
-        victim.process.send_signal(signal.SIGSTOP)
+        victim.pause()
         self._hold()
-        victim.process.send_signal(signal.SIGCONT)
+        victim.resume()
 
     def partition(self, victim):
         others = self._rng.sample(self._others(victim), self._rng.choice([1, 2, 2]))

@@ -9,13 +9,12 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
 import time
 
-from cluster import Failure, await_leader, make_nodes
+from cluster import Failure, await_leader, make_nodes, wait_for
 from faults import HOSTS, build_machines, shell
 
 
@@ -29,12 +28,12 @@ def trouble(node, name, milliseconds):
 @contextlib.contextmanager
 def paused(*nodes):
     for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
+        node.pause()
     try:
         yield
     finally:
         for node in nodes:
-            node.process.send_signal(signal.SIGCONT)
+            node.resume()
 
 
 class Incident:
@@ -73,9 +72,9 @@ class Incident:
     def _pause(self, seconds):
         victims = [self._follower, self._other] if self.at is self._leader else [self._leader]
         with paused(*victims):
-            self.at.send("TIME")
+            self.at.ask("burst 1 1")  # returns once the write has been submitted
             time.sleep(seconds)
-        self.at.receive()
+        wait_for(lambda: self.at.ask("pending").startswith("0 "), "the reply")
         return f"[{''.join(node.name for node in victims)}]"
 
     def pause(self):

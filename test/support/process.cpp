@@ -28,6 +28,16 @@ bool eventually(const std::function<bool()>& condition) {
   return true;
 }
 
+void pause_process(pid_t child) {
+  REQUIRE(::kill(child, SIGSTOP) == 0);
+  siginfo_t info{};
+  REQUIRE(eventually([&] {
+    return ::waitid(P_PID, static_cast<id_t>(child), &info, WSTOPPED | WEXITED | WNOHANG | WNOWAIT) != 0 ||
+           info.si_pid != 0;
+  }));
+  REQUIRE(info.si_code == CLD_STOPPED);
+}
+
 process::process(const std::vector<std::string>& args, const std::string& working_directory,
                  const redirections& redirects) {
   std::vector<char*> argv;

@@ -18,6 +18,10 @@ inline constexpr int hang_timeout_ms = 60'000;
 /// Polls until `condition` holds. Returns false after `hang_timeout_ms`.
 bool eventually(const std::function<bool()>& condition);
 
+/// Sends SIGSTOP to a child, and returns once all its threads have stopped. After the signal alone, they may
+/// still run for long enough to answer a request.
+void pause_process(pid_t child);
+
 /// Paths are absolute, or relative to the working directory of the process.
 struct redirections {
   std::string in = "/dev/null";

@@ -13,7 +13,7 @@ namespace {
 /// Pauses the node meanwhile, as a snapshot of its volume would.
 void copy_directory(server_process& from, const server_process& to) {
   await([&] {
-    from.signal(SIGSTOP);
+    from.pause();
     std::error_code error;
     std::filesystem::remove_all(to.data_dir());
     std::filesystem::copy(from.data_dir(), to.data_dir(), std::filesystem::copy_options::recursive, error);

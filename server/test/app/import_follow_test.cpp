@@ -56,7 +56,7 @@ TEST_CASE("import: --follow restores what the target has expired while its exten
   auto running = fixture.follow();
   source.run({"SET early v"});
   source.await_import();
-  running.signal(SIGSTOP);
+  pause_process(running.id());
   // Transactions keep the keys alive in the source, however slow the test is.
   source.run({"MULTI", "SET extended v PX 200", "PEXPIRE extended 1000000", "SET counter 5 PX 200",
               "INCR counter", "PERSIST counter", "SADD set a b", "PEXPIRE set 200", "SUNIONSTORE union set",
@@ -87,7 +87,7 @@ TEST_CASE("import: --follow keeps the TTL of a hash whose last field the target 
               "HSET expire a 1", "HEXPIRE expire 1000 FIELDS 2 a absent", "HSET getex a 1",
               "HGETEX getex EX 1000 FIELDS 2 a absent"});
   source.await_import();
-  running.signal(SIGSTOP);
+  pause_process(running.id());
   for (const std::string key : {"replaced", "expire", "getex"})
     source.run({"MULTI", "EXPIRE " + key + " 1000", "HPEXPIRE " + key + " 200 FIELDS 1 a",
                 "HSET " + key + " b 2", "EXEC"});

@@ -103,6 +103,7 @@ class server_process {
     return client.read_to_end();
   }
   void signal(int number) { child_->signal(number); }
+  void pause() { pause_process(child_->id()); }
   void kill() { child_.reset(); }
   /// Waits for the process to exit, and describes its exit status.
   std::string wait() {

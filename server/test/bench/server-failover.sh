@@ -25,7 +25,7 @@ measure() {
   sleep "0.$((500 + RANDOM % 250))" # a random point between two heartbeats
   [ "$1" != KILL ] || disown "$leader_pid" # or the shell reports its death
   began=${EPOCHREALTIME//[!0-9]/}
-  kill "-$1" "$leader_pid"
+  if [ "$1" = KILL ]; then kill -KILL "$leader_pid"; else pause_process node0; fi
   request "$3" "$4"
   echo "${3%% *},$1,$((${EPOCHREALTIME//[!0-9]/} - began))" >>"$work_dir/all"
   exec 3>&-

@@ -83,9 +83,15 @@ class Process:
         self.child.terminate()
         assert self.await_exit() == 0, f"{self} has stopped with {self.describe_exit()}"
 
-    def pause(self):
+    def begin_pause(self):
+        """Its threads may still run for long enough to answer a request."""
         self.is_paused = True
         self.child.send_signal(signal.SIGSTOP)
+
+    def pause(self):
+        """Returns once all its threads have stopped."""
+        self.begin_pause()
+        self.cluster.wait(f"{self} to stop", lambda: not self.is_running() or os.waitid(os.P_PID, self.child.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT))
 
     def resume(self):
         self.is_paused = False

@@ -34,7 +34,7 @@ def throttled(node, running, paused):
 
     def throttle():
         while not has_ended.wait(running):
-            node.pause()
+            node.begin_pause()
             has_ended.wait(paused)
             node.resume()
     thread = node.cluster.in_background(throttle)
