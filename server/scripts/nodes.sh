@@ -60,7 +60,7 @@ pause_process() {
   local name
   signal STOP "$@"
   for name; do
-    while grep -qs '^State:.[RSD]' "/proc/$(pid_of "$name")"/task/*/status; do sleep 0.01; done
+    while grep -qrs --include=status '^State:.[RSD]' "/proc/$(pid_of "$name")/task"; do sleep 0.01; done
   done
 }
 
