@@ -23,6 +23,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -52,13 +53,17 @@ class Cluster:
     def log(self, name):
         return self.directory / f"{name}.log"
 
+    def knows_who_runs(self, name, members):
+        """Whether the node reaches exactly these members. It takes a moment to notice a kill or a start."""
+        return set(re.findall(r"(\w+) has applied", self.ask(name, "progress"))) == set(members)
+
     def leader(self):
-        """Waits up to ten seconds until the running nodes agree on a running leader. Returns None otherwise."""
+        """Waits up to ten seconds until the running nodes agree on who runs, and who of those leads. Returns None otherwise."""
         deadline = time.monotonic() + 10
         while 2 * len(self.running()) > len(ADDRESSES) and time.monotonic() < deadline:
             members = [name for name in self.running() if "has been removed" not in self.ask(name, "status")]
             for name in members:
-                if all(self.ask(other, "status") == READY + name for other in members):
+                if all(self.ask(other, "status") == READY + name and self.knows_who_runs(other, members) for other in members):
                     return name
             time.sleep(0.02)
         return None

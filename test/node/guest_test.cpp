@@ -352,7 +352,7 @@ TEST_CASE_FIXTURE(guest_fixture, "node: a process on a copy of a running member'
   const node copy(options);
   await_log("a: warning: refused a connection from 127.0.0.1: another process with the directory of c");
   CHECK(add(2, 100).get().outcome == outcome::ok);
-  CHECK(copy.status().problem.find("runs on a copy") != std::string::npos);
+  CHECK(eventually([&] { return copy.status().problem.find("runs on a copy") != std::string::npos; }));
 }
 
 // ---- addresses

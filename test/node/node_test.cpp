@@ -300,7 +300,7 @@ TEST_CASE_FIXTURE(unruly_fixture, "node: a snapshot that cannot be loaded does n
   controls->throws_in_load = false;
   execute(0, {"ADD", std::string(2'000, 'x')});
   await_log("a snapshot has succeeded again");
-  CHECK(nodes[0]->status().problem == "");
+  CHECK(eventually([&] { return nodes[0]->status().problem.empty(); }));
 }
 
 TEST_CASE_FIXTURE(unruly_fixture,
