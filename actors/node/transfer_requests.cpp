@@ -7,7 +7,9 @@ namespace troupe::actors {
 namespace {
 
 /// The leader's view of a member is a little older than the caller's, who may just have seen it become ready.
+/// The time alone could pass in a pause, in which that view does not improve.
 constexpr duration transfer_retry_time = std::chrono::seconds(1);
+constexpr int min_transfer_refusals = 4;
 constexpr duration transfer_retry_pause = std::chrono::milliseconds(100);
 /// A leader gives up a transfer silently. After this long, it is asked again, and then says what is wrong.
 constexpr duration transfer_attempt_time = std::chrono::seconds(3);
@@ -26,7 +28,9 @@ void transfer_requests::on_declined(const transfer_declined& response, instant n
     transfer.result = {outcome::ok, "the leader is " + transfer.to};
   else
     transfer.refusal = {transfer.may_have_begun ? outcome::unknown : outcome::no_effect, response.reason};
-  if (transfer.refusal && (response.is_permanent || now >= transfer.first_declined_at + transfer_retry_time))
+  const bool has_tried_enough =
+      ++transfer.refusals >= min_transfer_refusals && now >= transfer.first_declined_at + transfer_retry_time;
+  if (transfer.refusal && (response.is_permanent || has_tried_enough))
     transfer.result = transfer.result.value_or(*transfer.refusal);
 }
 

@@ -36,6 +36,7 @@ class transfer_requests {
     bool may_have_begun = false;
     instant ask_at{};
     instant first_declined_at = never;
+    int refusals = 0;
     std::optional<reply> refusal{}; ///< the latest
     std::optional<reply> result{};
   };

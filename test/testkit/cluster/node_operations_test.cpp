@@ -115,6 +115,18 @@ TEST_CASE_FIXTURE(nodes, "node operations: any node can move the leadership, and
   run_for(5s);
 }
 
+TEST_CASE_FIXTURE(nodes, "node operations: a pause does not make the first refusal of a transfer final") {
+  const auto lead = elect(), starting = follower();
+  crash(starting);
+  run_for(2s);
+  start(starting);
+  for (const auto id : ids()) {
+    schedule_at(now() + 1ms, [this, id] { pause(id); });
+    schedule_at(now() + 1s, [this, id] { resume(id); });
+  }
+  CHECK(transfer(lead, starting) == "ok: the leader is " + to_string(starting));
+}
+
 TEST_CASE_FIXTURE(nodes, "node operations: a transfer to the wrong member is refused, and changes nothing") {
   const auto lead = elect(), victim = follower(0), other = follower(1);
   const auto before = term(lead);
