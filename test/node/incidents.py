@@ -4,6 +4,7 @@ Each cause is tried with a request at the leader and at a follower. scripts/benc
 """
 
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -12,10 +13,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 from cluster import Failure, await_leader, make_nodes, wait_for
 from faults import HOSTS, build_machines, shell
+
+TICK_NS = 200_000_000  # an idle node leaves a record this often
 
 
 @contextlib.contextmanager
@@ -34,6 +38,20 @@ def paused(*nodes):
     finally:
         for node in nodes:
             node.resume()
+
+
+def watch_for_stalls():
+    """Returns a list that gains (from, to) whenever a core runs nothing for 0.1 s, as that of a virtual machine may."""
+    def watch(core):
+        os.sched_setaffinity(0, {core})
+        for began, ended in itertools.pairwise(iter(time.monotonic_ns, None)):
+            if ended - began > 100_000_000:
+                stalls.append((began, ended))
+            time.sleep(0.01)
+    stalls = []
+    for core in os.sched_getaffinity(0):
+        threading.Thread(target=watch, args=[core], daemon=True).start()
+    return stalls
 
 
 class Incident:
@@ -100,7 +118,7 @@ def main(programs):
     build_machines(work)
     os.environ["TROUPE_TRACE"] = str(work / "trace")
     nodes = make_nodes(f"{programs}/tally_node", {name: f"{HOSTS[name]}:7101" for name in "abc"}, work, work, certificates=str(work))
-    planted = []
+    planted, stalls = [], watch_for_stalls()
     try:
         for node in nodes:
             node.prefix = ["ip", "netns", "exec", node.name]
@@ -112,8 +130,9 @@ def main(programs):
                 leader = await_leader(nodes)
                 follower, other = (node for node in nodes if node is not leader)
                 incident = Incident(leader, follower, other, leader if role == "the leader" else follower)
+                began_at = time.monotonic_ns()
                 cause = getattr(incident, name)()
-                planted.append((f"{name} at {role}", nodes.index(incident.at), time.monotonic_ns(), cause))
+                planted.append((f"{name} at {role}", nodes.index(incident.at), began_at, time.monotonic_ns(), cause))
         for node in nodes:
             node.ask("TOTAL")
         for node in nodes:
@@ -128,14 +147,18 @@ def main(programs):
         return subprocess.check_output([f"{programs}/troupe-trace", "explain", mid, trace], text=True)
 
     wrong = 0
-    for name, position, ended_at, cause in planted:
+    for name, position, began_at, ended_at, cause in planted:
         own_file = work / f"trace.{position:04}"
         mid = last_request(own_file, ended_at)
         if "answered after" not in (alone := explain(mid, own_file)) or "last event" in alone:
             return f"FAILED: {own_file} alone must show that {mid} was answered:\n{alone}"
-        lines = explain(mid, work / "trace").splitlines()
-        wrong += not (is_named := re.search(cause, lines[2]))
-        print(f"{name:26}{lines[2]}" + ("" if is_named else f"\n  FAILED: expected {cause}, for {mid}"))
+        lines = explain(mid, work / "trace").splitlines()[2:]
+        # A stall is a second true cause. The trace cannot tell it from the idle time just before it.
+        if any(began_at < end and start < ended_at + TICK_NS for start, end in stalls):
+            while "was paused, or got no CPU" in lines[0] and not re.search(cause, lines[0]):
+                print(f"{name:26}{lines.pop(0)} (the machine did stall)")
+        wrong += not (is_named := re.search(cause, lines[0]))
+        print(f"{name:26}{lines[0]}" + ("" if is_named else f"\n  FAILED: expected {cause}, for {mid}"))
     if wrong:
         return f"FAILED: {wrong} causes were not named. The traces are in {work}"
     shell("umount " + " ".join(HOSTS), work)

@@ -154,4 +154,29 @@ TEST_CASE("delays: an election") {
     });
 }
 
+TEST_CASE("delays: a real node that was silent while a message was on its way may have been paused") {
+  // The message is sent at 0 ms, and handled at 140 ms. The receiver handles others at the given times.
+  const auto cause_with_activity_at = [](const std::vector<std::int64_t>& times_ms) {
+    std::string text = R"({"event":"header","format":4,"mode":"real","began":0})"
+                       "\n";
+    auto add = [&, id = 0](std::string_view replica, std::int64_t ms, int cause) mutable {
+      text += fmt::format(R"({{"event":"message","id":{0},"cause":{1},"replica":"{2}","from":"transport",)"
+                          R"("to":"network","type":"peer_events","sent":{3},"begin":{3},"end":{3}}})"
+                          "\n",
+                          ++id, cause, replica, (1'000 + ms) * 1'000'000);
+    };
+    add("0000", 0, 0);
+    for (const auto ms : times_ms)
+      add("0001", ms, 0);
+    add("0001", 140, 1);
+    const trace::timeline run({trace::read(text)});
+    return trace::delay_finder(run).explain(run.records().back(), run.records().front().begin).at(0).text;
+  };
+  const std::string link = "the link from 0000 to 0001", either = link + ", or a short pause of 0001";
+  CHECK(cause_with_activity_at({}) == either);
+  CHECK(cause_with_activity_at({10, 139}) == either);
+  CHECK(cause_with_activity_at({120}) == either); // it has then lost its core again
+  CHECK(cause_with_activity_at({40, 80, 120}) == link);
+}
+
 } // namespace troupe::test::delays_test

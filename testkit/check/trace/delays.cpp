@@ -132,6 +132,19 @@ const trace_record* delay_finder::last_handled(const std::string& replica, const
   return next == found->second.begin() ? nullptr : *std::prev(next);
 }
 
+/// The longest time within the span in which a real node's network actor has begun nothing. It is 0 for any
+/// other replica, whose pauses are recorded.
+std::int64_t delay_finder::longest_silence(const std::string& replica, interval span) const {
+  const auto found = handled_.find({replica, "network"});
+  if (found == handled_.end() || !is_real(*found->second.front()))
+    return 0;
+  std::int64_t longest = 0;
+  for (auto next = std::ranges::lower_bound(found->second, span.from, {}, &trace_record::begin);
+       next != found->second.end() && (*next)->begin < span.to; ++next)
+    longest = std::max(longest, (*next)->begin - std::exchange(span.from, (*next)->begin));
+  return std::max(longest, span.to - span.from);
+}
+
 std::string delay_finder::name_of(const std::string& id) const {
   const auto found = names_.find(id);
   return printable(found == names_.end() ? id : found->second);
@@ -294,11 +307,10 @@ class delay_finder::walk {
       charge_gap(from);
   }
 
-  /// A real node's short pause looks like a slow link, unless the node has done something else meanwhile.
+  /// A real node's short pause looks like a slow link, unless the node was active for most of that time.
   std::string describe_link(const std::string& sender, const std::string& receiver, std::int64_t from) const {
-    const auto* const active = finder_.last_handled(receiver, "network", reached_ - max_wake_up_ns);
-    const bool may_be_pause = active && finder_.is_real(*active) && reached_ - from > 2 * max_wake_up_ns &&
-                              active->begin - from < (reached_ - from) / 2;
+    const bool may_be_pause = reached_ - from > 2 * max_wake_up_ns &&
+                              finder_.longest_silence(receiver, {from, reached_}) > (reached_ - from) / 2;
     return fmt::format("the link from {} to {}{}", finder_.name_of(sender), finder_.name_of(receiver),
                        may_be_pause ? ", or a short pause of " + finder_.name_of(receiver) : "");
   }

@@ -58,6 +58,7 @@ class delay_finder {
   bool is_real(const trace_record& record) const;
   const trace_record* last_handled(const std::string& replica, const std::string& actor,
                                    std::int64_t before) const;
+  std::int64_t longest_silence(const std::string& replica, interval span) const;
   election describe_election(const trace_record& won, std::int64_t since) const;
 
   const timeline& run_;
