@@ -119,8 +119,10 @@ class driver {
     }
     if (words[0] == "load" || words[0] == "rest") {
       is_retrying_ = false;
-      load_ = words[0] == "load" ? std::jthread(std::bind_front(&driver::load, this, words.at(1)))
-                                 : std::jthread();
+      // Opens the file before it answers, because the next fault may take the descriptors away.
+      load_ = words[0] == "load"
+                  ? std::jthread(std::bind_front(&driver::load, this, open_history(words.at(1))))
+                  : std::jthread();
       return "ok";
     }
     auto result = call(words).get();
@@ -210,10 +212,12 @@ class driver {
                  });
   }
 
+  static int open_history(const std::string& path) {
+    return ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  }
   /// The lines are "call WRITER NUMBER COMMAND TIME" and "return WRITER NUMBER OUTCOME TIME VALUE". Each has
   /// a system call of its own, so that a kill loses none.
-  void load(const std::string& path, const std::stop_token& stop) {
-    const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  void load(int file, const std::stop_token& stop) {
     const auto record = [file](const std::string& line) {
       if (::write(file, line.data(), line.size()) < 0)
         std::abort();
