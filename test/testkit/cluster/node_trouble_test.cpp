@@ -1,6 +1,7 @@
 // One slow member, link, reader or clock does not stop a cluster of nodes. Equal ones do not move its leader.
 
 #include "actors/node/health_monitor.hpp"
+#include "actors/node/log_clock.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 #include "testkit/cluster/networked_cluster.hpp"
 
@@ -394,6 +395,26 @@ TEST_CASE_FIXTURE(nodes, "trouble: time does not jump under a leader that has st
   run_for(5s);
   REQUIRE(leader() == distant);
   CHECK(std::abs(time_error_ms(distant) - error) < 1'000);
+}
+
+TEST_CASE(
+    "trouble: a late response settles the downtime only if it is the leader's, and the node has a time") {
+  const actors::host services{.self = {0}};
+  const std::vector<replica_id> voters{{0}, {1}, {2}};
+  const replica_id leader{1}, follower{2};
+  const instant start{1h};
+  actors::log_clock clock(services, voters);
+  clock.on_leader(leader, start);
+  const auto is_settled_by = [&](replica_id peer) {
+    const cluster::clock_response response{
+        .sent = start, .wall_clock = {9'000}, .log_time_us = 9'000'000, .is_synchronized = true};
+    clock.on_response(peer, response, start + 3s); // too late to be a sample
+    return clock.is_synchronized();
+  };
+  CHECK_FALSE(is_settled_by(leader));
+  clock.poll({5'000}, start); // the last timestamp in its log
+  CHECK_FALSE(is_settled_by(follower));
+  CHECK(is_settled_by(leader));
 }
 
 } // namespace troupe::test::node_trouble_test
