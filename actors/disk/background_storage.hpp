@@ -36,6 +36,7 @@ class background_storage : public actors::storage {
   std::optional<actors::sync_result> sync(sync_callback on_done) override;
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
   actors::storage_space space() override { return log_.space(); }
+  bool is_stalled() override { return log_.is_stalled(); }
   void keep_catch_up_room(bool is_kept) override { log_.keep_catch_up_room(is_kept); }
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().

@@ -100,8 +100,10 @@ class disk_log {
 
   // ---- space
 
-  /// The space that is left for the log. This function and `keep_catch_up_room` may be called on any thread.
+  /// The space that is left for the log. This function and the next two may be called on any thread.
   actors::storage_space space() const;
+  /// Whether the last batch has not fitted on the disk.
+  bool is_stalled() const { return last_report().is_stalled; }
   /// While this is set, entries stall two segments before the disk is full. That leaves room for a small
   /// snapshot that replaces the log. On a disk without any space, the replica could never catch up.
   void keep_catch_up_room(bool is_kept) { keeps_catch_up_room_ = is_kept; }

@@ -51,8 +51,10 @@ class storage {
   /// Writes the next part of a local snapshot, independently of the log. Calls `on_done` once, on any thread.
   /// A result with `is_full` means that the snapshot was deleted; its remaining parts get the same result.
   virtual void stage_snapshot(raft::snapshot_part part, sync_callback on_done) = 0;
-  /// Returns the space that is left. Does not wait for a sync in progress.
+  /// Returns the space that is left. Does not wait for a sync in progress, but asks the file system.
   virtual storage_space space() { return {}; }
+  /// Whether writes wait because the disk is full. Returns at once, even if the volume hangs.
+  virtual bool is_stalled() { return false; }
   /// See `disk_log::keep_catch_up_room`.
   virtual void keep_catch_up_room(bool /*is_kept*/) {}
 };

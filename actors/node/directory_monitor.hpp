@@ -16,8 +16,7 @@ class directory_monitor {
  public:
   /// @param path  absolute
   /// @param log_files  must outlive this object
-  /// @param on_damage  called on that thread with each new finding, or with an empty string once there is
-  /// none
+  /// @param on_damage  called on that thread with each new finding, or with "" once there is none
   directory_monitor(const std::string& path, storage& log_files,
                     std::function<void(const std::string&)> on_damage)
       : path_(path), check_(path), log_files_(log_files), on_damage_(std::move(on_damage)) {}

@@ -77,9 +77,9 @@ struct node_options {
   /// Changes that happen while it waits or runs are merged into one call. The last call has the phase
   /// `stopped`, also if the node is destroyed. The first can come before the constructor has returned.
   std::function<void(const node_status&)> on_status{};
-  /// Called once if the node cannot go on, or has been removed, with the reason. It is not called when the
-  /// node is destroyed. It may destroy the node, and create a new one on the same directory. It can be called
-  /// before the constructor has returned, so hold one mutex wherever you assign or reset the node's pointer.
+  /// Called once if the node cannot go on, or has been removed, with the reason, unless its destructor has
+  /// begun. It may destroy the node, and create a new one on the same directory. It can be called before the
+  /// constructor has returned, so guard the node's pointer with a mutex, and see `~node`.
   std::function<void(std::string_view)> on_stop{};
 };
 
@@ -110,12 +110,15 @@ class node {
   /// Opens the directory and the port, and starts. Does not wait for the other members.
   /// @throws std::invalid_argument if an option is invalid
   /// @throws std::runtime_error if the directory, the port, a certificate or the folder of the trace is
-  /// unusable
+  ///   unusable
   explicit node(node_options options);
   /// Gives pending requests up to a second, and then hands over the leadership within another. Answers the
   /// remaining writes with `unknown`, and waits for the current call of the state machine and for all
   /// callbacks. What those last callbacks submit is dropped. If `on_log` blocks for longer than
   /// `max_call_time`, it is left behind.
+  ///
+  /// Outside of a callback, do not hold a mutex here that a callback takes, or both wait for ever. Move the
+  /// node out of its pointer under that mutex, and destroy it after unlocking.
   ///
   /// In one of the node's callbacks, it frees the port and the directory too, and the callbacks that are due
   /// follow when that one has returned. In a call of the state machine, it waits only a second for the
@@ -201,8 +204,7 @@ loaded_state load_directory(const std::filesystem::path& data, std::string_view 
 
 /// Reads a file that `node::backup` has written, of this or an earlier version.
 /// @throws std::runtime_error if it is unreadable, truncated, damaged or not of this application, and
-/// whatever
-///   the state machine throws
+///   whatever the state machine throws
 loaded_state load_backup(const std::filesystem::path& file, std::string_view application,
                          const state_machine_factory& make_state);
 
@@ -211,7 +213,8 @@ loaded_state load_backup(const std::filesystem::path& file, std::string_view app
 ///
 /// Call it for exactly one member, after the old cluster has stopped. No member of that cluster can take part
 /// in the new one. The index and the term continue from those of `state`, and the time does not go back. If
-/// the call fails or is interrupted, no node starts on the directory until it has been repeated.
+/// the call fails or is interrupted, it leaves the directory empty, or such that no node starts on it. Repeat
+/// it before you start any member, because members with empty directories found a cluster without the data.
 /// @throws std::invalid_argument if an option is invalid, or if `make_state` cannot load the state
 /// @throws std::runtime_error if the directory is not empty, or cannot be written
 void restore(const node_options& options, loaded_state state);

@@ -146,6 +146,7 @@ void node::process::drain_and_stop() {
     return !was_leader || (status_.leader == options_.name ? !has_transferee_ : !status_.leader.empty());
   });
   asio::post(parts_->raft_thread.io(), [this] { stop("the node was destroyed", false); });
+  is_stop_due_ = true; // Raft's thread may be the one that waits for a file
   changed_.wait(lock, [this] { return has_replied_to_all_; });
 }
 
@@ -186,11 +187,15 @@ void node::process::report_failure(const std::string& reason) {
   log(log_level::error, "the node has stopped: " + reason);
   if (trace_)
     trace_->flush();
-  if (const std::lock_guard lock(mutex_); options_.on_stop && !is_destroyed_)
-    callbacks_.post([this, reason] {
-      log_thread_.await_idle(grace_period);
+  if (!options_.on_stop)
+    return;
+  callbacks_.post([this, reason] {
+    log_thread_.await_idle(grace_period);
+    if (std::unique_lock lock(mutex_); !is_destroyed_) {
+      lock.unlock();
       options_.on_stop(reason);
-    });
+    }
+  });
 }
 
 /// Once the threads have ended, this one lets the actors exit.
@@ -329,7 +334,7 @@ bool node::process::wait_in_shortage() {
   std::unique_lock lock(mutex_);
   const bool lacks_id = status_.phase == node_phase::founding || status_.phase == node_phase::joining;
   if (changed_.wait_for(lock, shortage_retry_interval,
-                        [&] { return has_replied_to_all_ || (is_destroyed_ && lacks_id); }))
+                        [&] { return has_replied_to_all_ || is_stop_due_ || (is_destroyed_ && lacks_id); }))
     return false;
   lock.unlock();
   if (lacks_id) { // then this is Raft's thread, but the requests must still time out

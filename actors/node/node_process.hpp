@@ -136,6 +136,7 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   std::vector<std::pair<actors::submission, actors::caller>> inbox_;
   actors::request_ticket last_ticket_ = 0;
   bool is_destroyed_ = false;
+  bool is_stop_due_ = false;        ///< the destructor's grace periods have ended
   bool has_replied_to_all_ = false; ///< the node has stopped, and has posted its last callback
   std::string shortage_;            ///< the last error of that kind
   instant shortage_until_;

@@ -448,7 +448,7 @@ bool node_runtime::has_applied_own_start() const {
 }
 
 void node_runtime::observe(health_monitor::observation& own) {
-  own.is_disk_full = log_->space().available == 0;
+  own.is_disk_full = log_->is_stalled();
   own.is_shutting_down = is_shutting_down_;
   own.has_started = has_applied_own_start();
   own.is_voter = members_.configuration().is_voter(self_);
@@ -457,7 +457,7 @@ void node_runtime::observe(health_monitor::observation& own) {
 void node_runtime::on_health(const node_health& health) {
   if (is_stopped())
     return;
-  is_disk_full_ = log_->space().available == 0;
+  is_disk_full_ = log_->is_stalled();
   const bool hangs = health.call_time >= setup_.max_call_time;
   set_problem(hang_, hangs ? fmt::format("a call of the state machine has not returned within {:g} s",
                                          in_seconds(setup_.max_call_time))

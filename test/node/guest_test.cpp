@@ -1,12 +1,16 @@
 // A node goes on, or recovers by itself, whatever else its program does with the process.
 
+#include "actors/disk/posix_file_system.hpp"
 #include "test/node/node_fixture.hpp"
 #include "test/node/tally.hpp"
 #include "test/support/skip.hpp"
 
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include <csignal>
@@ -71,6 +75,28 @@ struct guest_fixture : node_fixture {
   std::function<void()> before_apply = [] {};
   int added = 0;
 };
+
+enum class volume_state { healthy, hangs, fails, lacks_descriptors_for_node_file };
+/// How all volumes behave in the calls that the end of this file replaces.
+std::atomic<volume_state> volumes = volume_state::healthy;
+
+struct troubled_volumes {
+  explicit troubled_volumes(volume_state state) { volumes = state; }
+  ~troubled_volumes() {
+    volumes = volume_state::healthy;
+    volumes.notify_all();
+  }
+};
+
+/// Calls the C library's function of that name, if the volumes let it.
+template <class... Arguments>
+int call_on_volume(const char* name, Arguments... arguments) {
+  volumes.wait(volume_state::hangs);
+  if (volumes != volume_state::fails)
+    return reinterpret_cast<int (*)(Arguments...)>(::dlsym(RTLD_NEXT, name))(arguments...);
+  errno = EIO;
+  return -1;
+}
 
 constexpr const char* shortage = "Too many open files, so this node waits and tries again";
 
@@ -206,7 +232,66 @@ TEST_CASE_FIXTURE(guest_fixture, "node: a limit on the size of files is an error
   CHECK_THROWS_WITH(start_alone(), doctest::Contains("File too large"));
 }
 
+// ---- volumes
+
+TEST_CASE_FIXTURE(guest_fixture, "node: a failed sync stops it, and the write is not acknowledged") {
+  start_alone();
+  add(0, 1).wait();
+  const troubled_volumes failing(volume_state::fails);
+  CHECK(add(0, 1).get().outcome == outcome::unknown);
+  await_problem(0, "Input/output error");
+  CHECK(nodes[0]->status().phase == node_phase::stopped);
+}
+
+TEST_CASE_FIXTURE(guest_fixture, "node: the status names a volume on which even a query of the space hangs") {
+  start_alone();
+  add(0, 1).wait();
+  std::future<reply> delayed;
+  {
+    const troubled_volumes hanging(volume_state::hangs);
+    delayed = add(0, 1);
+    await_problem(0, "a write to the disk has not finished");
+  }
+  delayed.wait();
+  await_no_problem(0);
+  CHECK(add(0, 1).get().outcome == outcome::ok);
+}
+
+TEST_CASE_FIXTURE(guest_fixture, "node: what a kill during a backup leaves is no backup, and hinders none") {
+  auto& alone = start_alone();
+  add(0, 1).wait();
+  const files::path folder = directory / "backups", left = directory / "left";
+  files::create_directory(folder);
+  {
+    const troubled_volumes hanging(volume_state::hangs);
+    alone.backup(folder / "monday");
+    REQUIRE(eventually([&] { return !files::is_empty(folder); }));
+    files::copy(folder, left);
+  }
+  CHECK_FALSE(files::exists(left / "monday"));
+  REQUIRE(start_alone().backup(left / "monday").get().outcome == outcome::ok);
+  CHECK(load_backup(left / "monday", "test", make_state).state->read({"TOTAL"}, {}) == "1");
+}
+
 // ---- destruction
+
+TEST_CASE_FIXTURE(guest_fixture, "node: it can be destroyed while Raft's thread waits for a descriptor") {
+  const auto victim = (start_all() + 1) % size;
+  const auto data = directory / name_of(victim);
+  nodes.at(victim).reset();
+  files::copy(data, directory / "older");
+  const auto first = start_all();
+  nodes.at(size - victim - first).reset(); // so that the next write needs the victim
+  add(first, 1).wait();
+  start_all();
+  nodes.at(victim).reset();
+  files::remove_all(data);
+  files::rename(directory / "older", data);
+  const troubled_volumes lacking(volume_state::lacks_descriptors_for_node_file);
+  start(victim); // it wants to record that it has lost entries
+  await_problem(victim, shortage);
+  nodes.at(victim).reset();
+}
 
 TEST_CASE_FIXTURE(guest_fixture, "node: its destructor waits only for the current call of a replay") {
   start_alone();
@@ -254,6 +339,22 @@ TEST_CASE_FIXTURE(guest_fixture, "node: on_stop may destroy it, and create it ag
   restarted.get_future().wait();
   REQUIRE(nodes[0]);
   CHECK(execute(0, {"TOTAL"}) == "1");
+}
+
+TEST_CASE_FIXTURE(guest_fixture, "node: an on_stop that is still queued at the destruction is not called") {
+  std::atomic<bool> was_called = false;
+  before_apply = [] { throw std::runtime_error("broken"); };
+  adjust = [&](node_options& options) { options.on_stop = [&](std::string_view) { was_called = true; }; };
+  // `on_stop` waits behind this callback, which returns once the destructor has freed the directory.
+  start_alone().submit({"ADD", "w", "1"}, [&](const reply&) {
+    eventually([&] {
+      return !disk::posix_file_system(directory / "a", disk::posix_file_system::access::unlocked)
+                  .is_locked_by_other_process();
+    });
+  });
+  await_log("the node has stopped");
+  nodes[0].reset();
+  CHECK_FALSE(was_called);
 }
 
 // ---- aids
@@ -377,3 +478,23 @@ TEST_CASE_FIXTURE(tls_fixture, "node: it listens at addresses of both families")
 }
 
 } // namespace troupe::test::node_guest_test
+
+// These take the place of the C library's.
+
+extern "C" int fdatasync(int descriptor) {
+  return troupe::test::node_guest_test::call_on_volume("fdatasync", descriptor);
+}
+
+extern "C" int fstatvfs(int descriptor, struct statvfs* info) noexcept {
+  return troupe::test::node_guest_test::call_on_volume("fstatvfs", descriptor, info);
+}
+
+// The label avoids a clash with the variadic declaration.
+extern "C" int troubled_openat(int directory, const char* name, int flags, mode_t mode) __asm__("openat");
+extern "C" int troubled_openat(int directory, const char* name, int flags, mode_t mode) {
+  using namespace troupe::test::node_guest_test;
+  if (volumes != volume_state::lacks_descriptors_for_node_file || std::string_view(name) != "node.new")
+    return static_cast<int>(::syscall(SYS_openat, directory, name, flags, mode));
+  errno = EMFILE;
+  return -1;
+}

@@ -109,7 +109,6 @@ TEST_CASE_FIXTURE(operated,
 }
 
 TEST_CASE_FIXTURE(operated, "node: each operation is answered if the node is destroyed during it") {
-  adjust = [](node_options& options) { options.trace_buffer_bytes = 1 << 20; };
   start_all();
   execute(0, {"GROW", "20000000"});
   SUBCASE("with a quorum") {}
@@ -239,6 +238,21 @@ TEST_CASE_FIXTURE(operated, "node: a saved trace keeps its bound and the members
   for (const auto* const part :
        {R"("replica":"0002","text":"c")", R"("event":"state_machine")", R"("event":"end")", R"("500")"})
     CHECK_MESSAGE(trace.find(part) != trace.npos, part);
+}
+
+TEST_CASE_FIXTURE(operated, "node: the last call of on_status can save the trace, during the destructor") {
+  std::atomic<node*> self = nullptr;
+  adjust = [&](node_options& options) {
+    options.trace_buffer_bytes = 1 << 20;
+    options.on_status = [&](const node_status& status) {
+      if (status.phase == node_phase::stopped)
+        self.load()->save_trace(directory / "trace");
+    };
+  };
+  self = &start_alone();
+  add(0);
+  destroy_all();
+  CHECK(contents_of(directory / "trace").find("the node was destroyed") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(tls_fixture,

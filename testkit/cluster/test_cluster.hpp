@@ -45,8 +45,7 @@ enum class wire_format {
   /// submitted at a node, which passes a write on to the leader, and executes a read itself.
   node,
   /// Each is a troupe-replica. Its JSON carries only UTF-8, in datagrams of limited size, and no log time.
-  /// Its
-  /// clients are remote, and follow redirects.
+  /// Its clients are remote, and follow redirects.
   course_json,
 };
 

@@ -148,6 +148,8 @@ actors::storage_space virtual_log::space() {
   return log_->space();
 }
 
+bool virtual_log::is_stalled() { return node_.is_alive && log_ && log_->is_stalled(); }
+
 void virtual_log::keep_catch_up_room(bool is_kept) {
   if (log_)
     log_->keep_catch_up_room(is_kept);

@@ -27,6 +27,7 @@ class virtual_log final : public actors::storage {
   std::optional<actors::sync_result> sync(sync_callback on_done) override;
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
   actors::storage_space space() override;
+  bool is_stalled() override;
   void keep_catch_up_room(bool is_kept) override;
 
   /// Completes the background sync, if one is in progress.
