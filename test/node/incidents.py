@@ -19,8 +19,6 @@ import time
 from cluster import Failure, await_leader, make_nodes, wait_for
 from faults import HOSTS, build_machines, shell
 
-TICK_NS = 200_000_000  # an idle node leaves a record this often
-
 
 @contextlib.contextmanager
 def trouble(node, name, milliseconds):
@@ -38,20 +36,6 @@ def paused(*nodes):
     finally:
         for node in nodes:
             node.resume()
-
-
-def watch_for_stalls():
-    """Returns a list that gains (from, to) whenever a core runs nothing for 0.1 s, as that of a virtual machine may."""
-    def watch(core):
-        os.sched_setaffinity(0, {core})
-        for began, ended in itertools.pairwise(iter(time.monotonic_ns, None)):
-            if ended - began > 100_000_000:
-                stalls.append((began, ended))
-            time.sleep(0.01)
-    stalls = []
-    for core in os.sched_getaffinity(0):
-        threading.Thread(target=watch, args=[core], daemon=True).start()
-    return stalls
 
 
 class Incident:
@@ -108,6 +92,40 @@ class Incident:
         return f"the election of .*: the leader {self._leader.name} was paused"
 
 
+def watch_for_stalls():
+    """Returns a list that gains the time whenever a core has run nothing for 0.1 s, as that of a virtual machine may."""
+    def watch(core):
+        os.sched_setaffinity(0, {core})
+        for before, now in itertools.pairwise(iter(time.monotonic_ns, None)):
+            if now - before > 100_000_000:
+                stalls.append(now)
+            time.sleep(0.01)
+    stalls = []
+    for core in os.sched_getaffinity(0):
+        threading.Thread(target=watch, args=[core], daemon=True).start()
+    return stalls
+
+
+def plant(nodes, name, role, stalls):
+    """Returns the position of the node that was asked, the time of the end, and the pattern for the cause.
+
+    A stall is a second cause, which `explain` may rightly name first. So the check takes an incident without one, if it can.
+    """
+    for _ in range(30):
+        for node in nodes:
+            node.ask("TOTAL")  # it has then caught up
+        leader = await_leader(nodes)
+        follower, other = (node for node in nodes if node is not leader)
+        incident = Incident(leader, follower, other, leader if role == "the leader" else follower)
+        earlier_stalls = len(stalls)
+        cause, ended_at = getattr(incident, name)(), time.monotonic_ns()
+        time.sleep(0.2)  # a trace cannot tell a stall from the idle time before it, which is at most so long
+        if len(stalls) == earlier_stalls:
+            break
+        print(f"the machine has stalled during {name} at {role}")
+    return nodes.index(incident.at), ended_at, cause
+
+
 def last_request(trace, before):
     records = (json.loads(line) for line in trace.read_text().splitlines() if '"type":"submitted"' in line)
     return [record for record in records if record["begin"] < before][-1]["content"]["list"][-1]["id"]["MID"]
@@ -125,14 +143,7 @@ def main(programs):
             node.start()
         for name in (name for name in vars(Incident) if not name.startswith("_")):
             for role in ("the leader", "a follower"):
-                for node in nodes:
-                    node.ask("TOTAL")  # it has then caught up
-                leader = await_leader(nodes)
-                follower, other = (node for node in nodes if node is not leader)
-                incident = Incident(leader, follower, other, leader if role == "the leader" else follower)
-                began_at = time.monotonic_ns()
-                cause = getattr(incident, name)()
-                planted.append((f"{name} at {role}", nodes.index(incident.at), began_at, time.monotonic_ns(), cause))
+                planted.append((f"{name} at {role}", *plant(nodes, name, role, stalls)))
         for node in nodes:
             node.ask("TOTAL")
         for node in nodes:
@@ -147,18 +158,14 @@ def main(programs):
         return subprocess.check_output([f"{programs}/troupe-trace", "explain", mid, trace], text=True)
 
     wrong = 0
-    for name, position, began_at, ended_at, cause in planted:
+    for name, position, ended_at, cause in planted:
         own_file = work / f"trace.{position:04}"
         mid = last_request(own_file, ended_at)
         if "answered after" not in (alone := explain(mid, own_file)) or "last event" in alone:
             return f"FAILED: {own_file} alone must show that {mid} was answered:\n{alone}"
-        lines = explain(mid, work / "trace").splitlines()[2:]
-        # A stall is a second true cause. The trace cannot tell it from the idle time just before it.
-        if any(began_at < end and start < ended_at + TICK_NS for start, end in stalls):
-            while "was paused, or got no CPU" in lines[0] and not re.search(cause, lines[0]):
-                print(f"{name:26}{lines.pop(0)} (the machine did stall)")
-        wrong += not (is_named := re.search(cause, lines[0]))
-        print(f"{name:26}{lines[0]}" + ("" if is_named else f"\n  FAILED: expected {cause}, for {mid}"))
+        lines = explain(mid, work / "trace").splitlines()
+        wrong += not (is_named := re.search(cause, lines[2]))
+        print(f"{name:26}{lines[2]}" + ("" if is_named else f"\n  FAILED: expected {cause}, for {mid}"))
     if wrong:
         return f"FAILED: {wrong} causes were not named. The traces are in {work}"
     shell("umount " + " ".join(HOSTS), work)
