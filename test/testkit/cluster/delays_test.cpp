@@ -93,6 +93,19 @@ TEST_CASE("delays: many requests ahead in the queue are one cause") {
   });
 }
 
+TEST_CASE("delays: a backlog of writes that a follower applies in batches") {
+  check_cause("queue", [](scene& in) {
+    const auto reader = in.at == in.leader ? in.other : in.at;
+    in.cluster.set_call_times(reader, {.apply = 4ms});
+    in.at = in.leader;
+    for (int i = 0; i < 200; ++i)
+      in.submit("SET");
+    in.cluster.run_for(50ms);
+    in.at = reader;
+    return std::pair(&in.submit("GET"), "in the state machine of " + to_string(reader));
+  });
+}
+
 TEST_CASE("delays: a hung state machine that costs the leader its office") {
   check_cause("queue", [](scene& in) {
     in.cluster.set_call_times(in.leader, {.apply = 8s});

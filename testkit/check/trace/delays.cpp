@@ -376,8 +376,11 @@ class delay_finder::walk {
     if (!mid.empty() && (mid == mid_ || mid_.empty()))
       return charge_as("state_machine", fmt::format("the state machine of {} has executed {}", where,
                                                     mid_.empty() ? mid : "it"));
+    const bool applies = handler.type == "committed";
+    const auto other_work = applies ? "behind committed entries, in the state machine of " + where
+                                    : "behind other work of the router of " + where;
     if (reached_ - from < max_wake_up_ns) // so that a queue of short ones is one delay
-      return is_ahead || !mid.empty() ? charge_as("queue", "behind other work of the router of " + where)
+      return is_ahead || !mid.empty() ? charge_as("queue", other_work)
                                       : charge_as("router", "the router actor of " + where);
     const auto charge_behind = [&](const std::string& other) {
       const auto queue = ", in the state machine of " + where;
@@ -390,6 +393,8 @@ class delay_finder::walk {
     if (const auto& entries = content["entries"].items;
         entries.size() == 1 && entries.front()["payload"].has("id"))
       return charge_behind(entries.front()["payload"]["id"]["MID"].text);
+    if (applies) // the trace does not show which of them was slow
+      return charge_as("queue", other_work);
     charge_as(is_ahead ? "queue" : "router", fmt::format("{}the router of {}, with the message {}",
                                                          is_ahead ? "behind " : "", where, handler.type));
   }
