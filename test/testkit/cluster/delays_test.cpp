@@ -4,6 +4,8 @@
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 
+#include <fmt/format.h>
+
 #include <fstream>
 
 namespace troupe::test::delays_test {
