@@ -42,6 +42,10 @@ void core::apply_committed() {
   const auto applied_before = state_.applied();
   std::size_t bytes = 0;
   for (; can_apply(); backlog_.pop_front()) {
+    if (guard_.awaits_report()) {
+      apply_rest_until_ = context_.now() + std::chrono::milliseconds(10);
+      break;
+    }
     if (!guard_.admit(*backlog_.front())) {
       on_pause_changed();
       break;

@@ -172,7 +172,7 @@ class core {
   bool has_had_requests_ = false; ///< since the last piece of background work
   instant background_rest_until_;
   instant load_rest_until_;  ///< see `hooks::load_time`
-  instant apply_rest_until_; ///< see `hooks::apply_time`
+  instant apply_rest_until_; ///< see `hooks::apply_time` and `memory_guard::awaits_report`
 
   instant next_memory_snapshot_; ///< see `check_memory`
   instant next_housekeeping_ = never;

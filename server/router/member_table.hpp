@@ -45,6 +45,8 @@ class member_table {
   /// The highest index for which a peer has reported a checksum; 0 if there is none.
   log_index last_peer_checksum() const;
   bool is_reachable(replica_id id) const;
+  /// The peers that are reachable.
+  std::vector<replica_id> heard_peers() const;
   /// The peer address from which a peer reports; empty if it is unreachable.
   std::string observed_address(replica_id id) const;
   /// The memory from which the default limits follow: that of the smallest member which limits the data.
@@ -118,7 +120,6 @@ class member_table {
   std::uint64_t data_bytes() const { return context_.state.keyspace().used_bytes(); }
   void introduce_to(replica_id peer);
   void detect_stalls();
-  std::vector<replica_id> heard_peers() const;
 
   const context& context_;
   std::map<replica_id, peer_status> peers_;

@@ -29,6 +29,17 @@ std::uint64_t expected_growth(const raft::entry& entry) {
 
 } // namespace
 
+bool memory_guard::awaits_report() {
+  constexpr duration max_wait = std::chrono::seconds(2); // reports come every second
+  if (!context_.is_catching_up)
+    return false;
+  // A node that has less left is better off if it halts at once, and frees its keys.
+  if (!awaits_report_until_ && is_tight() && budget_.level() <= store::memory_level::low &&
+      state_.cluster().members().size() > 1)
+    awaits_report_until_ = context_.now() + max_wait;
+  return awaits_report_until_ && context_.now() < *awaits_report_until_ && members_.heard_peers().empty();
+}
+
 bool memory_guard::admit(const raft::entry& entry) {
   carry_out(decide_on(entry));
   return !is_paused();
@@ -111,11 +122,18 @@ bool memory_guard::is_fragmented() {
           shortage_->used_bytes + shortage_->gap_bytes > budget_.data_capacity() / 8 * 7);
 }
 
+/// Whether the rest of the memory is needed for what the leader sends. That is more than the reserve of a
+/// very small node, because the leader chooses its window by its own memory.
+bool memory_guard::is_tight() const {
+  constexpr std::uint64_t burst_bytes = 3 * (16 << 20); // the largest window, in three buffers
+  return budget_.level() != store::memory_level::ok || budget_.spare_bytes() < burst_bytes;
+}
+
 /// Whether the data that is still to come clearly cannot fit. The node then halts while it has much of its
 /// reserve, which Raft needs for the entries that arrive meanwhile.
 bool memory_guard::is_hopeless() const {
   using enum store::memory_level;
-  if (budget_.level() == ok)
+  if (!is_tight())
     return false;
   const auto held = state_.loading()
                         ? static_cast<std::uint64_t>(std::max<std::int64_t>(loaded_heap_bytes_, 0))

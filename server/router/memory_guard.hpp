@@ -28,6 +28,10 @@ class memory_guard {
   /// the pause was about.
   void resume() { pause_ = memory_pause::none; }
 
+  /// Whether a replay that is short of memory should wait, for two seconds at most, because no peer has
+  /// reported yet how large the data is. Without that, the node would halt only when nothing is left for the
+  /// entries that the leader is about to send.
+  bool awaits_report();
   /// Returns whether the next entry may be applied. If not, a pause has begun.
   bool admit(const raft::entry& entry);
   /// Returns whether the next chunk of the snapshot that is being loaded fits. If not, the node has halted.
@@ -58,6 +62,7 @@ class memory_guard {
   shortage_facts examine(const raft::entry& entry, std::uint64_t growth);
   void track_shortage();
   bool is_fragmented();
+  bool is_tight() const;
   bool is_hopeless() const;
   bool has_abandoned_keys() const;
   bool should_abandon_keys() const;
@@ -82,6 +87,7 @@ class memory_guard {
   store::memory_budget& budget_ = *context_.setup.options.gauges.budget;
   memory_pause pause_ = memory_pause::none;
   std::optional<shortage> shortage_;
+  std::optional<instant> awaits_report_until_;
   std::int64_t loaded_heap_bytes_ = 0; ///< what the chunks of the current snapshot have allocated
   instant next_error_line_at_;         ///< limits the log
   instant next_warning_line_at_;       ///< likewise

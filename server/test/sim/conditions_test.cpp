@@ -107,6 +107,40 @@ TEST_CASE("conditions: a halted node that gets more memory catches up, and limit
   CHECK(cluster.node_memory() == 400'000);
 }
 
+TEST_CASE_FIXTURE(memory_fixture, "conditions: a replay waits briefly for a peer before using the reserve") {
+  fill(10);
+  run_for(1s);
+  const auto last = state(one).applied();
+  fill(1); // the node stores its commit index only with a later entry
+  run_for(1s);
+  const auto replays_within = [&](duration time, store::memory_level level) {
+    shut_down(one);
+    set_memory_level(one, level);
+    start(one);
+    run_for(time);
+    return state(one).applied() >= last;
+  };
+  isolate({one});
+  CHECK(replays_within(100ms, store::memory_level::ok));
+  CHECK_FALSE(replays_within(1s, store::memory_level::low));
+  CHECK(replays_within(2100ms, store::memory_level::low));
+  heal();
+  CHECK(replays_within(1500ms, store::memory_level::low));
+  CHECK(call(one, "DBSIZE") == ":11\r\n");
+}
+
+TEST_CASE("conditions: the replay of a node without peers waits for none") {
+  server_fixture cluster({.replicas = 1});
+  const auto alone = cluster.elect();
+  REQUIRE(cluster.call(alone, "SET k v") == "+OK\r\n");
+  const auto last = cluster.state(alone).applied();
+  cluster.shut_down(alone);
+  cluster.set_memory_level(alone, store::memory_level::low);
+  cluster.start(alone);
+  cluster.run_for(1s);
+  CHECK(cluster.state(alone).applied() >= last);
+}
+
 TEST_CASE_FIXTURE(memory_fixture,
                   "conditions: a reload suspends a node's exhaustion only beside a spare majority") {
   hold_in_reload(one);
