@@ -40,6 +40,7 @@ actors::host make_host(const server_arguments& args) {
 int serve(const server_arguments& args) {
   use_small_thread_stacks();
   common::install_crash_report(args.data_dir);
+  purge_when_new_fails();
   const auto host = make_host(args);
   for (const auto& warning : args.warnings)
     host.log(log_level::warning, warning);

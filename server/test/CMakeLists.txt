@@ -33,9 +33,10 @@ target_sources(test_server_sim PRIVATE ${PROJECT_SOURCE_DIR}/test/fuzz/replay.cp
 troupe_test(test_server_programs IO_BOUND
   LIBRARIES troupe_child_process troupe_resp troupe_frames troupe_live OpenSSL::SSL
   RUNS troupe-admin troupe-check troupe-server troupe-server-tools troupe-sim troupe-trace crashing_apply leaking_server
-       sync_logger)
+       refilling_heap sync_logger)
 troupe_test_sources(test_server_programs all app/*_test.cpp store/real_redis.cpp)
 troupe_test_helper(crashing_apply app/crashing_apply.cpp troupe_crash_report)
+troupe_test_helper(refilling_heap app/refilling_heap.cpp troupe_resources troupe_server_common)
 add_executable(leaking_server app/leaking_budget.cpp $<TARGET_OBJECTS:troupe-server>)
 target_link_libraries(leaking_server PRIVATE $<TARGET_PROPERTY:troupe-server,LINK_LIBRARIES>)
 add_dependencies(leaking_server troupe-server)

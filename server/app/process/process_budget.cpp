@@ -14,7 +14,6 @@
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
-#include <string>
 #include <utility>
 
 namespace troupe::app {
@@ -113,10 +112,9 @@ class measured_budget final : public store::memory_budget {
     has_purged_ = false;
   }
 
-  /// jemalloc keeps freed pages for about ten seconds. They go before anything that somebody needs.
+  /// Freed pages go before anything that somebody needs.
   void purge() {
-    static const auto command = "arena." + std::to_string(MALLCTL_ARENAS_ALL) + ".purge";
-    ::mallctl(command.c_str(), nullptr, nullptr, nullptr, 0);
+    purge_freed_pages();
     measure(std::chrono::steady_clock::now());
     has_purged_ = true;
   }

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <new>
 #include <stdexcept>
+#include <utility>
 
 namespace troupe::app {
 
@@ -64,6 +66,25 @@ store::resource_gauges process_gauges() {
   return {thread_heap_bytes,
           []() -> std::chrono::nanoseconds { return std::chrono::steady_clock::now().time_since_epoch(); },
           &process_budget(thread_heap_bytes)};
+}
+
+void purge_freed_pages() {
+#ifdef TROUPE_HAS_JEMALLOC
+  static_assert(MALLCTL_ARENAS_ALL == 4096);
+  ::mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+#endif
+}
+
+void purge_when_new_fails() {
+#ifdef TROUPE_HAS_JEMALLOC
+  static const auto give_up = std::get_new_handler();
+  std::set_new_handler([] {
+    // The total has not grown if this thread is still at the allocation for which it purged.
+    thread_local std::uint64_t total_at_purge = UINT64_MAX;
+    const auto total = *thread_counter("thread.allocatedp");
+    std::exchange(total_at_purge, total) == total ? give_up() : purge_freed_pages();
+  });
+#endif
 }
 
 void use_small_thread_stacks() {

@@ -21,6 +21,15 @@ std::uint64_t default_client_memory(std::uint64_t process_bytes);
 /// Read jemalloc's counters, or those of a sanitizer, and the steady clock. The budget is `process_budget`.
 store::resource_gauges process_gauges();
 
+/// Returns the pages that jemalloc has kept from freed memory to the system. It would otherwise keep them for
+/// about ten seconds, and they count against every limit. Does not allocate.
+void purge_freed_pages();
+
+/// Makes a failed `new` call `purge_freed_pages` and try again, before it calls the current new-handler,
+/// which must be set. Only the router's thread watches the budget, so another one can reach `ulimit -d`
+/// between two looks.
+void purge_when_new_fails();
+
 /// Call before starting a thread. Unused stack space counts against `ulimit -d`.
 void use_small_thread_stacks();
 

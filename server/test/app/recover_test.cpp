@@ -108,6 +108,16 @@ TEST_CASE("recover: a lack of memory has a remedy, and names the entry of any th
   }
 }
 
+TEST_CASE("recover: freed memory never causes a lack of memory" * doctest::skip(is_sanitized)) {
+  const auto refill = [](int megabytes) {
+    return run_shell_command(fmt::format("ulimit -d 400000; exec '{}' {}", REFILLING_HEAP, megabytes));
+  };
+  CHECK(refill(200).status == 0);
+  const auto too_much = refill(500);
+  CHECK(too_much.status == 2);
+  CHECK(too_much.contains("error: out of memory"));
+}
+
 TEST_CASE("recover: a server that crashes between entries blames none") {
   server_process node;
   node.start({}, {"/bin/sh", "-c", "ulimit -c 0; exec \"$0\" \"$@\""});
