@@ -122,6 +122,7 @@ TEST_CASE_FIXTURE(memory_fixture, "conditions: a replay waits briefly for a peer
   };
   isolate({one});
   CHECK(replays_within(100ms, store::memory_level::ok));
+  CHECK(replays_within(100ms, store::memory_level::critical)); // too little is left for waiting
   CHECK_FALSE(replays_within(1s, store::memory_level::low));
   CHECK(replays_within(2100ms, store::memory_level::low));
   heal();
