@@ -1,5 +1,7 @@
 #include "actors/net/dialer.hpp"
 
+#include "actors/net/same_user.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -35,7 +37,7 @@ void dialer::on_resolved(const resolver::result& found) {
   if (addresses.empty())
     return finish(nullptr, errors_);
   for (const auto& address : addresses)
-    if (tls_ != nullptr || address.is_loopback())
+    if (tls_ != nullptr || is_on_loopback(address))
       endpoints_.emplace_back(address, target_.address.port);
   if (endpoints_.empty())
     return finish(nullptr, "an address other than loopback requires --peer-certs");
@@ -67,9 +69,9 @@ void dialer::handshake(asio::ip::tcp::socket socket) {
   boost::system::error_code ignored;
   socket.set_option(asio::ip::tcp::no_delay(true), ignored);
   enable_keepalive(socket, target_.timeout);
-  if (tls_ == nullptr)
-    return finish(make_plain_stream(std::move(socket)), {});
   is_handshaking_ = true;
+  if (tls_ == nullptr)
+    return check_user(make_plain_stream(std::move(socket)), {});
   connect_tls_to_member(
       std::move(socket), *tls_, target_.name,
       [self = shared_from_this()](std::unique_ptr<stream> established, boost::system::error_code error) {
@@ -77,6 +79,26 @@ void dialer::handshake(asio::ip::tcp::socket socket) {
         established ? self->check_name(std::move(established))
                     : self->on_failure("TLS handshake failed: " + error.message());
       });
+}
+
+/// Nothing may be sent before the peer has accepted the connection. No event reports that, so this polls.
+void dialer::check_user(std::unique_ptr<stream> established, std::chrono::milliseconds waited) {
+  using namespace std::chrono_literals;
+  const auto verdict = check_same_user(established->socket());
+  const bool is_pending = verdict.outcome == user_verdict::kind::pending;
+  if (is_pending && (!target_.accept_timeout || waited < *target_.accept_timeout)) {
+    const auto delay = std::clamp(waited / 4, 1ms, 50ms);
+    timer_.expires_after(delay);
+    return timer_.async_wait([self = shared_from_this(), waiting = std::move(established),
+                              total = waited + delay](boost::system::error_code) mutable {
+      if (self->on_done_)
+        self->check_user(std::move(waiting), total);
+    });
+  }
+  is_handshaking_ = false;
+  met_silence_ |= is_pending;
+  verdict.outcome == user_verdict::kind::same ? finish(std::move(established), {})
+                                              : on_failure(verdict.reason);
 }
 
 void dialer::check_name(std::unique_ptr<stream> established) {

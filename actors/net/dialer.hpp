@@ -22,18 +22,20 @@ class dialer : public std::enable_shared_from_this<dialer> {
     std::function<void(const std::string& name, const std::string& endpoint)> on_other_member{};
     /// An IP address at which the peer has been seen. It is tried too, in case DNS fails or is out of date.
     std::string hint{};
+    /// Without TLS, how long the peer's process may take to accept the connection; nullopt: until `cancel`.
+    std::optional<std::chrono::seconds> accept_timeout{};
   };
   /// Receives the stream, or null and a description of the failure.
   using handler = std::function<void(std::unique_ptr<stream>, const std::string& error)>;
 
-  /// @param tls  null for plaintext, which is restricted to loopback
+  /// @param tls  null for plaintext, which is restricted to this Unix user on loopback
   dialer(asio::io_context& io, asio::ssl::context* tls, target peer)
       : io_(io), tls_(tls), target_(std::move(peer)), timer_(io) {}
 
   /// @param on_done  called once, from the io_context, unless `cancel` comes first
   void start(resolver& names, handler on_done);
   void cancel();
-  /// Whether a peer has accepted the connection.
+  /// Whether the peer's host has accepted the connection, and the peer is not authenticated yet.
   bool is_handshaking() const { return is_handshaking_; }
   /// Whether an attempt has failed without showing what is at the address, unlike a refused connection.
   bool met_silence() const { return met_silence_ || has_passed_over_address_; }
@@ -45,6 +47,7 @@ class dialer : public std::enable_shared_from_this<dialer> {
   void connect_next();
   void on_connected(connection_race::result outcome);
   void handshake(asio::ip::tcp::socket socket);
+  void check_user(std::unique_ptr<stream> established, std::chrono::milliseconds waited);
   void check_name(std::unique_ptr<stream> established);
   void rule_out(const asio::ip::tcp::endpoint& tried, const std::string& reason);
   void on_failure(const std::string& reason);

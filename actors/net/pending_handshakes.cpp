@@ -1,5 +1,8 @@
 #include "actors/net/pending_handshakes.hpp"
 
+#include "actors/net/descriptors.hpp"
+#include "actors/net/same_user.hpp"
+
 #include <boost/asio/ssl/error.hpp>
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -47,6 +50,25 @@ void pending_handshakes::start(asio::ip::tcp::socket accepted, asio::ssl::contex
       log_failure(from, port, describe_handshake_error(error));
   };
   sockets_[id] = accept_tls(std::move(accepted), tls, std::move(on_finished));
+}
+
+void pending_handshakes::start_peer(asio::ip::tcp::socket accepted, asio::ssl::context* tls,
+                                    std::function<void(std::unique_ptr<stream>)> on_done) {
+  if (tls == nullptr)
+    return admit_same_user(std::move(accepted), on_done);
+  while (size() >= max_unauthenticated(accepted))
+    evict_oldest();
+  start(std::move(accepted), *tls, std::move(on_done));
+}
+
+void pending_handshakes::admit_same_user(asio::ip::tcp::socket accepted,
+                                         const std::function<void(std::unique_ptr<stream>)>& on_done) {
+  const auto [outcome, reason] = check_same_user(accepted);
+  if (outcome == user_verdict::kind::same)
+    return on_done(make_plain_stream(std::move(accepted)));
+  if (outcome == user_verdict::kind::refused && log_ &&
+      log_limiter_.admit(reason, std::chrono::steady_clock::now()))
+    log_("refused a connection to the peer port: " + reason);
 }
 
 void pending_handshakes::log_missing_certificate(stream& client) {

@@ -24,6 +24,11 @@ class pending_handshakes {
   /// @param tls  must outlive the stream
   void start(asio::ip::tcp::socket accepted, asio::ssl::context& tls,
              std::function<void(std::unique_ptr<stream>)> on_done);
+  /// Authenticates a connection to a peer port, by its certificate or else by its Unix user. `on_done` is
+  /// not called if that fails.
+  /// @param tls  null for plaintext
+  void start_peer(asio::ip::tcp::socket accepted, asio::ssl::context* tls,
+                  std::function<void(std::unique_ptr<stream>)> on_done);
   std::size_t size() const { return sockets_.size(); }
   /// Closes the oldest handshake, so that idle ones cannot lock out new connections. Requires size() > 0.
   void evict_oldest();
@@ -31,6 +36,8 @@ class pending_handshakes {
   void log_missing_certificate(stream& client);
 
  private:
+  void admit_same_user(asio::ip::tcp::socket accepted,
+                       const std::function<void(std::unique_ptr<stream>)>& on_done);
   void log_failure(const asio::ip::tcp::endpoint& from, std::uint16_t port, const std::string& reason);
 
   logger log_;

@@ -100,7 +100,8 @@ void tcp_connector::dial(const endpoint& peer, const dial_hints& hints) {
                                     net::dialer::target{.address = parse_host_port(peer.address).value(),
                                                         .name = tls_ ? peer.name : "",
                                                         .skip = hints.failures,
-                                                        .hint = hints.last_host});
+                                                        .hint = hints.last_host,
+                                                        .accept_timeout = peer_connections::peer_timeout});
   const auto position = dialers_.insert(dialers_.end(), attempt);
   attempt->start(resolver_,
                  [this, peer, position](std::unique_ptr<net::stream> established, const std::string& error) {
@@ -131,11 +132,7 @@ void tcp_connector::on_accept(asio::ip::tcp::socket socket) {
     if (peers_)
       peers_->on_accepted(start_connection(std::move(established)));
   };
-  if (!tls_)
-    return add(net::make_plain_stream(std::move(socket)));
-  while (handshakes_.size() >= net::max_unauthenticated(socket))
-    handshakes_.evict_oldest();
-  handshakes_.start(std::move(socket), *tls_, add);
+  handshakes_.start_peer(std::move(socket), tls_, add);
 }
 
 std::shared_ptr<tcp_connector::tcp_connection>

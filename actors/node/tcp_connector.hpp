@@ -1,5 +1,5 @@
 #pragma once
-// Gives a node's `peer_connections` real connections: TCP, with mutual TLS unless all are on loopback.
+// Gives a node's `peer_connections` real connections: TCP with mutual TLS, or with one Unix user on loopback.
 
 #include "actors/net/dialer.hpp"
 #include "actors/net/listener.hpp"
@@ -12,7 +12,7 @@ namespace troupe::actors {
 class tcp_connector {
  public:
   struct callbacks {
-    /// Receives why a TLS handshake has failed.
+    /// Receives why a connection could not be authenticated.
     std::function<void(const std::string&)> log;
     /// Receives the error if a connection cannot be made or accepted for lack of descriptors or memory.
     std::function<void(const std::string&)> on_shortage;

@@ -67,17 +67,9 @@ std::chrono::seconds tcp_transport::max_reconnect_time(std::chrono::seconds peer
 }
 
 void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
-  boost::system::error_code error;
-  const auto from = socket.remote_endpoint(error);
-  if (error || (tls_ == nullptr && !from.address().is_loopback()))
-    return;
   net::enable_keepalive(socket, peer_timeout_);
-  if (tls_ == nullptr)
-    return add_inbound(net::make_plain_stream(std::move(socket)));
-  while (handshakes_.size() >= net::max_unauthenticated(socket))
-    handshakes_.evict_oldest();
-  handshakes_.start(std::move(socket), *tls_,
-                    [this](std::unique_ptr<net::stream> accepted) { add_inbound(std::move(accepted)); });
+  handshakes_.start_peer(std::move(socket), tls_,
+                         [this](std::unique_ptr<net::stream> accepted) { add_inbound(std::move(accepted)); });
 }
 
 /// At the limit, closes the oldest unauthenticated connection, so that idle ones cannot lock out peers.

@@ -65,7 +65,7 @@ class tcp_transport : public cluster::cluster_link {
 
   static constexpr std::chrono::seconds min_peer_timeout{4}; ///< each peer sends a report every second
 
-  /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
+  /// @param tls  used for both directions; if null, peers must be on loopback, and of this Unix user
   tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers,
                 net::resolver::lookup_function lookup = net::resolver::system_lookup);
   ~tcp_transport() override;

@@ -24,6 +24,9 @@ struct three_addresses {
     dialer->start(names, [this](std::unique_ptr<net::stream> established, const std::string& error) {
       outcome = established ? established->socket().remote_endpoint().address().to_string() : error;
     });
+    tcp::socket accepted(io);
+    if (std::ranges::count(addresses, accepting) > 0)
+      open.async_accept(accepted, [](boost::system::error_code) {});
     io.run_for(60s);
     CHECK(io.stopped()); // no attempt is left over
     return dialer;

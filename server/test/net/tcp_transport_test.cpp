@@ -121,6 +121,8 @@ TEST_CASE_FIXTURE(transport_fixture, "dialer: each attempt resolves the name aga
       found.addresses.push_back(asio::ip::address_v4::loopback());
     return found;
   });
+  transport.set_peers({}); // only the dialers below connect
+  listener.async_accept(socket, [](boost::system::error_code) {});
   for (const bool has_moved : {false, true}) {
     bool is_done = false;
     std::make_shared<net::dialer>(io, nullptr,
