@@ -104,6 +104,8 @@ if(TARGET troupe_node)
   troupe_test_helper(example_bank_node ../docs/examples/bank_node.cpp troupe_node)
   troupe_test_helper(example_caf_client ../docs/examples/caf_client.cpp troupe_node)
   troupe_test_helper(example_journal ../docs/examples/journal.cpp troupe_node)
+  add_test(NAME "example bank_node rejects bad input"
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/docs/bank_node_input.sh $<TARGET_FILE:example_bank_node>)
   add_test(NAME "example journal" COMMAND example_journal)
   add_test(NAME "example caf_client" COMMAND example_caf_client)
   list(APPEND caf_applications "example caf_client")

@@ -3,7 +3,8 @@
 
 #include <protocol/small_state_machine.hpp>
 
-#include <cstdlib>
+#include <charconv>
+#include <cstdint>
 #include <map>
 
 /// DEPOSIT account amount, TRANSFER from to amount, BALANCE account.
@@ -18,7 +19,12 @@ class bank : public troupe::small_state_machine<bank> {
     const bool is_transfer = cmd[0] == "TRANSFER" && cmd.size() == 4;
     if (!is_transfer && (cmd[0] != "DEPOSIT" || cmd.size() != 3))
       return "unknown command";
-    const auto amount = std::strtoull(std::string(cmd[cmd.size() - 1]).c_str(), nullptr, 10);
+    const std::string_view digits = cmd[cmd.size() - 1];
+    std::uint64_t amount = 0;
+    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), amount);
+    if (error != std::errc() || end != digits.data() + digits.size() ||
+        (!is_transfer && amount > UINT64_MAX - deposited_))
+      return "invalid amount";
     if (is_transfer) {
       auto& from = balances_[std::string(cmd[1])];
       if (from < amount)

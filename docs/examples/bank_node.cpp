@@ -12,12 +12,18 @@
 #include <iterator>
 #include <sstream>
 
-/// Parses NAME=HOST:PORT,...
+/// Parses NAME=HOST:PORT,... It must not skip an item, because a shorter list founds another cluster. The
+/// node checks the names and the addresses.
 std::map<std::string, std::string> parse_members(const std::string& list) {
   std::map<std::string, std::string> members;
-  std::istringstream in(list);
-  for (std::string name, address; std::getline(in, name, '=') && std::getline(in, address, ',');)
-    members[name] = address;
+  std::istringstream in(list + ',');
+  for (std::string item; std::getline(in, item, ',');) {
+    const auto equals = item.find('=');
+    if (equals == std::string::npos)
+      throw std::invalid_argument("the member \"" + item + "\" is not NAME=HOST:PORT");
+    if (!members.emplace(item.substr(0, equals), item.substr(equals + 1)).second)
+      throw std::invalid_argument("the member " + item.substr(0, equals) + " is listed twice");
+  }
   return members;
 }
 
@@ -64,6 +70,8 @@ std::string execute(troupe::node& node, const std::string& line) {
   std::istringstream in(line);
   const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
   const auto verb = words.empty() ? "" : words[0], argument = words.size() > 1 ? words[1] : "";
+  if (words.size() > 2 && (verb == "remove" || verb == "transfer" || verb == "backup" || verb == "trace"))
+    return verb + " takes one argument, without spaces";
   if (verb == "members")
     return list_members(node);
   if (verb == "progress")
