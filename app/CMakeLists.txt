@@ -10,7 +10,8 @@ target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/gene
 
 troupe_library(troupe_trace_input PRECOMPILE cli UNOPTIMIZED SOURCES trace_input.cpp PUBLIC troupe_command_line troupe_trace)
 
-add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp replica/tracing.cpp)
+add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp replica/start_record.cpp
+  replica/tracing.cpp)
 target_link_libraries(troupe-replica PRIVATE troupe_actors troupe_command_line troupe_options)
 troupe_precompile(troupe-replica caf)
 

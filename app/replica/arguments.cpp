@@ -148,7 +148,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
       ->check(CLI::Range(0, 256));
   app.add_option("--data", data_dir,
                  "data directory to create or reopen; without it, the log and votes are lost on exit, and "
-                 "the replica must not restart with the same id")
+                 "the replica cannot return to a simulator that is still running")
       ->envname("TROUPE_DATA");
   app.add_option("--trace", trace,
                  "trace every actor message to this file, or to FILE.2 and so on if it exists. With "

@@ -8,6 +8,7 @@
 #include "actors/simulator/socket_reader.hpp"
 #include "app/any_storage.hpp"
 #include "app/key_value_marker.hpp"
+#include "app/replica/start_record.hpp"
 #include "app/replica/tracing.hpp"
 #include "app/version.hpp"
 
@@ -217,6 +218,8 @@ int serve(const replica_arguments& args) {
   actors::event_loop loop(this_thread, 1); // further input stays in the socket buffer
   asio::signal_set signals(loop.io(), SIGTERM, SIGINT, SIGUSR1);
   auto storage = open_storage(args, host);
+  if (const auto* udp = std::get_if<datagram_port>(&args.simulator))
+    record_start(udp->port, args.directory.self(), !args.data_dir.empty());
   const auto transport = connect(loop.io(), args);
   host.log(log_level::info,
            fmt::format("troupe-replica {}, peers: {}, transport: {}, {}", version,

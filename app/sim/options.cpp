@@ -199,7 +199,9 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
          "Number of parallel runs (default: 1; for --replica on virtual time, one per core, up to 8). "
          "With --real, more than one increases latency")
       ->check(CLI::Range(std::size_t{1}, max_jobs));
-  app.add_flag("--durable", result.durable, "Store logs on disk; for processes, in temporary directories");
+  app.add_flag(
+      "--durable", result.durable,
+      "Store logs on disk, as in every scenario with a restart; for processes, in temporary directories");
   app.add_flag("--verbose", result.verbose,
                "Print events and the replicas' output, and list every lost request and duplicate reply");
   app.add_option("--trace", result.trace,

@@ -46,11 +46,17 @@ course::scenario scenario_of(const run_plan& plan) {
   return needs_checks ? course::with_linearizability_checks(config, plan.seed) : config;
 }
 
+/// Without a disk, troupe-replica would come back without its log and its vote.
+bool has_restart(const course::scenario& config) {
+  return std::ranges::count(config.events, course::event_type::restart, &course::event::type) > 0;
+}
+
 class process_run final : process_listener {
  public:
   process_run(const run_plan& plan, const process_settings& settings, run_observer& observer)
       : plan_(plan), settings_(settings), observer_(observer), scenario_(scenario_of(plan)),
-        data_(plan.durable ? std::make_unique<scratch_directory>(settings.guard) : nullptr),
+        data_(plan.durable || has_restart(scenario_) ? std::make_unique<scratch_directory>(settings.guard)
+                                                     : nullptr),
         start_{std::chrono::steady_clock::now().time_since_epoch()}, cluster_(start_cluster()),
         adversary_(settings.make_adversary ? settings.make_adversary() : nullptr),
         simulation_(
