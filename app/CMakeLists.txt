@@ -4,7 +4,7 @@ add_compile_options(${troupe_little_optimization})
 configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @ONLY)
 
 troupe_library(troupe_command_line PRECOMPILE cli
-  SOURCES command_line.cpp
+  SOURCES command_line.cpp output_file.cpp
   PUBLIC CLI11::CLI11 fmt::fmt)
 target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/generated)
 

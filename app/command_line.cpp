@@ -161,8 +161,8 @@ bool parse_default_command(CLI::App& app, int argc, char** argv) {
 namespace {
 
 /// Returns false if the file does not exist.
-bool stat_path(const std::string& path, int stdio_fd, struct stat& info) {
-  return (path == "-" ? ::fstat(stdio_fd, &info) : ::stat(path.c_str(), &info)) == 0;
+bool stat_path(const std::string& path, struct stat& info) {
+  return (path == "-" ? ::fstat(STDIN_FILENO, &info) : ::stat(path.c_str(), &info)) == 0;
 }
 
 struct file_closer {
@@ -205,23 +205,11 @@ std::filesystem::path temp_directory_path() {
   throw usage_error(fmt::format("/tmp: {}", error.message()));
 }
 
-void reject_overwriting_input(const std::string& output, const std::vector<std::string>& inputs) {
-  struct stat out {};
-  if (!stat_path(output, STDOUT_FILENO, out) || !S_ISREG(out.st_mode))
-    return;
-  for (const auto& path : inputs) {
-    struct stat in {};
-    if (stat_path(path, STDIN_FILENO, in) && in.st_dev == out.st_dev && in.st_ino == out.st_ino)
-      throw usage_error(
-          fmt::format("{} would overwrite an input file", output == "-" ? "standard output" : output));
-  }
-}
-
 void reject_duplicate_inputs(const std::vector<std::string>& inputs) {
   std::set<std::pair<dev_t, ino_t>> seen;
   for (const auto& path : inputs) {
     struct stat in {};
-    if (stat_path(path, STDIN_FILENO, in) && !seen.emplace(in.st_dev, in.st_ino).second)
+    if (stat_path(path, in) && !seen.emplace(in.st_dev, in.st_ino).second)
       throw usage_error(fmt::format("{} is given twice", path));
   }
 }

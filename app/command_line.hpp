@@ -43,10 +43,6 @@ std::string read_file(const std::string& path);
 /// variable responsible.
 std::filesystem::path temp_directory_path();
 
-/// Throws usage_error if `output` is also an input, which opening it would truncate. `-` is standard input or
-/// output.
-void reject_overwriting_input(const std::string& output, const std::vector<std::string>& inputs);
-
 /// Throws usage_error if two paths refer to the same file.
 void reject_duplicate_inputs(const std::vector<std::string>& inputs);
 

@@ -1,5 +1,7 @@
 #include "app/trace_input.hpp"
 
+#include "app/output_file.hpp"
+
 #include <algorithm>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
@@ -86,6 +88,7 @@ void trace_input::add_options(CLI::App& command) {
         paths.push_back(name);
       files.insert(files.end(), paths.begin(), paths.end());
     }
+    protect_inputs(files);
   };
   command
       .add_option_function<std::vector<std::string>>(

@@ -13,7 +13,7 @@ struct trace_input {
   std::size_t run = 0; ///< from 1; 0: the files must be of one run
 
   /// Adds the files as the last argument, and --run. A name that is only the prefix of replicas' files stands
-  /// for those.
+  /// for those. No output of the command can replace them; see output_file.hpp.
   void add_options(CLI::App& command);
   /// Reads the files, and merges those of the run. Throws usage_error; if a run must be chosen, it first
   /// lists them on standard error.

@@ -3,14 +3,12 @@
 
 #include "app/check/command.hpp"
 #include "app/check/history_report.hpp"
+#include "app/output_file.hpp"
 #include "testkit/check/transactions/read.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <fmt/format.h>
-#include <fstream>
 #include <memory>
 
 namespace troupe::check {
@@ -136,22 +134,9 @@ void print_verdict(const checked_file& file, const history_options& options) {
   std::fflush(stdout);
 }
 
-void write_report(const std::vector<checked_file>& files, std::ofstream& stream, const std::string& path) {
-  const auto text = format_json(files);
-  if (path == "-")
-    std::fputs(text.c_str(), stdout);
-  else if (!(stream << text << std::flush))
-    throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
-}
-
 exit_status check_history_files(const history_options& options) {
-  app::reject_overwriting_input(options.json, options.files);
-  std::ofstream report;
-  if (!options.json.empty() && options.json != "-") {
-    report.open(options.json);
-    if (!report)
-      throw usage_error(fmt::format("{}: {}", options.json, std::strerror(errno)));
-  }
+  app::protect_inputs(options.files);
+  app::prepare_outputs({options.json});
   auto status = check_passed;
   std::vector<checked_file> files;
   for (const auto& path : options.files) {
@@ -160,7 +145,7 @@ exit_status check_history_files(const history_options& options) {
     status = std::max(status, status_of(files.back()));
   }
   if (!options.json.empty())
-    write_report(files, report, options.json);
+    app::write_file(options.json, format_json(files));
   return status;
 }
 

@@ -4,7 +4,7 @@
 #include "app/trace_input.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
-#include "testkit/check/trace/client_history.hpp"
+#include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 
@@ -40,6 +40,23 @@ std::string describe(const trace::trace_record& record, std::int64_t start_time)
   return text;
 }
 
+exit_status report_unknown(std::string_view reason) {
+  fmt::print("linearizability: unknown: {}\n", reason);
+  return check_unknown;
+}
+
+/// Prints that the replies are correct, unless that would say nothing about the run.
+exit_status report_pass(const trace::timeline& merged, const trace::client_history& clients,
+                        std::string_view verdict) {
+  if (const auto damage = trace::find_damage(merged); !damage.empty())
+    return report_unknown(damage);
+  if (!trace::has_success(clients))
+    return report_unknown("no client operation succeeded, so there is nothing to check");
+  fmt::print("{} client operations: {}\n", std::max(clients.observations.size(), clients.operations.size()),
+             verdict);
+  return check_passed;
+}
+
 /// Log replay also covers commands that the register model does not.
 exit_status check_by_replay(const trace::timeline& merged, const trace::client_history& clients) {
   if (clients.has_log_gaps) {
@@ -51,21 +68,23 @@ exit_status check_by_replay(const trace::timeline& merged, const trace::client_h
     fmt::print("replies: unknown: {}\n", unknown_reason);
     return check_unknown;
   }
-  fmt::print("{} client operations: {}\n", clients.observations.size(),
-             violations.empty() ? "linearizable in log order" : "not linearizable");
+  if (violations.empty())
+    return report_pass(merged, clients, "linearizable in log order");
+  fmt::print("{} client operations: not linearizable\n", clients.observations.size());
   for (const auto& violation : violations)
     fmt::print("{}\n", violation);
-  return violations.empty() ? check_passed : check_failed;
+  return check_failed;
 }
 
-exit_status check_linearizability(const trace::client_history& clients, double limit_s) {
+exit_status check_linearizability(const trace::timeline& merged, const trace::client_history& clients,
+                                  double limit_s) {
   history::check_limits limits;
   limits.time = std::chrono::nanoseconds(static_cast<std::int64_t>(limit_s * 1e9));
   const auto result = history::check(clients.operations, limits);
-  if (result.verdict == history::verdict::not_linearizable && clients.has_log_gaps) {
-    fmt::print("linearizability: unknown: an installed snapshot contains entries that are in no trace\n");
-    return check_unknown;
-  }
+  if (result.verdict == history::verdict::linearizable)
+    return report_pass(merged, clients, to_string(result.verdict));
+  if (result.verdict == history::verdict::not_linearizable && clients.has_log_gaps)
+    return report_unknown("an installed snapshot contains entries that are in no trace");
   fmt::print("{} client operations: {}\n", clients.operations.size(), to_string(result.verdict));
   if (result.counterexample)
     fmt::print("{}\n", result.counterexample->message);
@@ -75,36 +94,23 @@ exit_status check_linearizability(const trace::client_history& clients, double l
                    ? "convert the trace with `troupe-trace export --to history`, and give "
                      "`troupe-check history` a higher --memory"
                    : "try a higher --time-limit");
-  return result.verdict == history::verdict::linearizable ? check_passed
-         : result.verdict == history::verdict::unknown    ? check_unknown
-                                                          : check_failed;
+  return result.verdict == history::verdict::unknown ? check_unknown : check_failed;
 }
 
 exit_status check_client_history(const trace::timeline& merged, double limit_s) {
   const auto clients = trace::history_of(merged);
-  if (clients.observations.empty()) {
-    fmt::print("no client operations in the trace\n");
-    return check_passed;
-  }
-  if (clients.is_truncated) {
-    fmt::print("linearizability: unknown: the trace truncates long values, but appends need them in full\n");
-    return check_unknown;
-  }
-  if (const auto* truncated = trace::find_mid_run_start(merged)) {
-    fmt::print("linearizability: unknown: {} is missing the start of the run\n", truncated->path);
-    return check_unknown;
-  }
-  if (const auto missing = trace::missing_members(merged.files()); !missing.empty()) {
-    fmt::print("linearizability: unknown: missing traces of {}\n", missing);
-    return check_unknown;
-  }
+  if (clients.observations.empty())
+    return report_unknown("no client operations in the trace");
+  if (clients.is_truncated)
+    return report_unknown("the trace truncates long values, but appends need them in full");
+  // A damaged file can still prove a violation, so it is checked as far as it goes.
+  if (trace::find_mid_run_start(merged) || !trace::missing_members(merged.files()).empty())
+    return report_unknown(trace::find_gap(merged));
   if (clients.has_other_commands)
     return check_by_replay(merged, clients);
-  if (!history::find_order_violation(clients.operations, clients.writes_in_log)) {
-    fmt::print("{} client operations: linearizable in log order\n", clients.operations.size());
-    return check_passed;
-  }
-  return check_linearizability(clients, limit_s);
+  if (!history::find_order_violation(clients.operations, clients.writes_in_log))
+    return report_pass(merged, clients, "linearizable in log order");
+  return check_linearizability(merged, clients, limit_s);
 }
 
 /// Prints the first violation with its explanation. Returns false if there is none.
@@ -135,9 +141,9 @@ exit_status check_network(const trace::timeline& merged, double limit_s) {
   if (std::ranges::none_of(merged.records(), trace::has_body))
     fmt::print("unknown: the trace has neither actor messages nor message bodies\n");
   else if (!merged.find(1) || merged.find(1)->event == "begin")
-    fmt::print("linearizability: unknown: the trace is missing the start of the run\n");
+    report_unknown("the trace is missing the start of the run");
   else
-    status = check_linearizability(trace::history_of(merged), limit_s);
+    status = check_linearizability(merged, trace::history_of(merged), limit_s);
   return has_violation ? check_failed : status;
 }
 
@@ -149,9 +155,8 @@ exit_status check_traces(const trace_options& options) {
     throw app::server_tools_error("a server's trace", "trace");
   const bool has_actors = std::ranges::any_of(
       merged.records(), [](const auto& record) { return record.kind == trace::event_kind::message; });
-  const auto status = has_actors ? check_actors(merged, corrupt, options.time_limit_s)
-                                 : check_network(merged, options.time_limit_s);
-  return corrupt ? std::max(status, status == check_failed ? check_failed : check_unknown) : status;
+  return has_actors ? check_actors(merged, corrupt, options.time_limit_s)
+                    : check_network(merged, options.time_limit_s);
 }
 
 } // namespace

@@ -1,5 +1,6 @@
 #include "app/sim/options.hpp"
 
+#include "app/output_file.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/scenario.hpp"
@@ -144,6 +145,7 @@ void complete_replica_options(const CLI::App& app, options& opts) {
     ::unsetenv("TROUPE_REPLICATION");
   const fs::path replica = is_default ? default_replica() : fs::path(opts.replica_argument);
   opts.replica = opts.mode == run_mode::actors ? replica.string() : check_executable(replica);
+  app::protect_inputs({opts.replica, opts.protocol_argument});
   if (opts.mode == run_mode::virtual_processes && app.count("--jobs") == 0)
     opts.jobs = usable_cores();
   const bool has_unix_sockets = opts.transport == "stream" || opts.transport == "seqpacket";
@@ -160,6 +162,7 @@ void set_chaos_options(options& opts, double seconds, const std::vector<std::str
     opts.chaos_arguments += fmt::format(" --for {}", seconds);
   }
   if (!faults.empty()) {
+    opts.names_faults = true;
     settings.faults.clear();
     opts.chaos_arguments += fmt::format(" --faults {}", fmt::join(faults, ","));
   }
@@ -181,7 +184,8 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   app.footer("Built-in scenarios: " + CLI::detail::join(course::builtin_scenario_names(), ", ") +
              "\nExample: troupe-sim --replica ./3700kvstore simple-1 crash-1"
              "\nFor chaos runs of servers, see troupe-server-tools."
-             "\nExit status: 0 if all runs passed, 1 if one did not, 2 for bad input, 130 if interrupted.");
+             "\nExit status: 0 if all runs passed, 1 if one did not, 2 if one was inconclusive or for bad "
+             "input, 130 if interrupted.");
   app.add_option("scenario", result.scenarios, "Scenario file, built-in name or `all` (the default)");
   auto* virtual_flag = app.add_flag("--virtual", on_virtual_time,
                                     "Run on virtual time: fast, and a seed replays a run (the default)");

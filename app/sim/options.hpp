@@ -47,6 +47,7 @@ struct options {
   // Only for `chaos --replica`.
   std::shared_ptr<const course::chaos_settings> chaos;
   std::string chaos_arguments; ///< the options that a replay needs, each after a space
+  bool names_faults = false;   ///< --faults was given
   std::string history;         ///< output path; empty for no history
   std::size_t max_failures = std::numeric_limits<std::size_t>::max();
 };

@@ -1,5 +1,6 @@
 // troupe-trace diff: finds where two traces with the same seed diverge.
 
+#include "app/output_file.hpp"
 #include "app/trace/command.hpp"
 
 #include <CLI/CLI.hpp>
@@ -55,6 +56,7 @@ std::string describe_run(const trace::recording& header) {
 }
 
 exit_status diff(const diff_options& options) {
+  app::protect_inputs({options.path_a, options.path_b});
   const auto text_a = app::read_file(options.path_a);
   const auto text_b = app::read_file(options.path_b);
   const auto header_a = header_of(text_a, options.path_a);
@@ -65,6 +67,8 @@ exit_status diff(const diff_options& options) {
   while (i < lines_a.size() && i < lines_b.size() && lines_a[i] == lines_b[i])
     ++i;
   if (i == lines_a.size() && i == lines_b.size()) {
+    if (i == 1)
+      throw usage_error("the traces have no events, so there is nothing to compare");
     fmt::print("traces are identical ({} events)\n", i - 1);
     return success;
   }

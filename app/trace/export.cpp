@@ -1,16 +1,16 @@
 // troupe-trace export: converts a trace for other tools.
 
+#include "app/output_file.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/reorder_buffer.hpp"
 #include "app/trace/record_source.hpp"
 
 #include <CLI/CLI.hpp>
-#include <cerrno>
-#include <cstring>
 #include <fmt/format.h>
 #include <memory>
 #include <optional>
+#include <sstream>
 
 namespace troupe::trace_app {
 
@@ -24,41 +24,6 @@ struct export_options {
   std::string out = "-";
   std::optional<double> from_s;
   std::optional<double> until_s;
-};
-
-/// A file, or the standard output.
-class output {
- public:
-  explicit output(const std::string& path)
-      : name_(path == "-" ? "standard output" : path),
-        file_(path == "-" ? stdout : std::fopen(path.c_str(), "wb")) {
-    if (!file_)
-      fail();
-  }
-  output(const output&) = delete;
-  output& operator=(const output&) = delete;
-  ~output() {
-    if (file_ && file_ != stdout)
-      std::fclose(file_);
-  }
-
-  void write(std::string& text) {
-    if (std::fwrite(text.data(), 1, text.size(), file_) != text.size())
-      fail();
-    text.clear();
-  }
-
-  void close() {
-    auto* const file = std::exchange(file_, nullptr);
-    if ((file == stdout ? std::fflush(file) : std::fclose(file)) != 0)
-      fail();
-  }
-
- private:
-  [[noreturn]] void fail() const { throw usage_error(fmt::format("{}: {}", name_, std::strerror(errno))); }
-
-  std::string name_;
-  std::FILE* file_;
 };
 
 bool exports_history(const export_options& options) { return options.to == "history"; }
@@ -75,51 +40,40 @@ bool in_time_range(const export_options& options, std::int64_t elapsed_ns) {
          (!options.until_s || elapsed_s <= *options.until_s);
 }
 
-/// Reads may return values that were written before the trace starts.
-void warn_if_mid_run(const export_options& options, const trace::trace_record& first) {
-  if (exports_history(options) && first.event != "start" && first.event != "fault" && first.lamport > 2)
-    fmt::print(stderr,
-               "troupe-trace: the trace starts mid-run: reads may return values from unrecorded writes\n");
-}
-
-/// The history lacks the operations that the missing replicas served.
-void warn_if_files_missing(const export_options& options, const std::string& missing) {
-  if (exports_history(options) && !missing.empty())
-    fmt::print(
-        stderr,
-        "troupe-trace: the traces of {} are not given: reads may return values from unrecorded writes\n",
-        missing);
+/// Stops at a write error, which the stream then has.
+void convert(const export_options& options, record_source& records, std::ostream& out) {
+  std::string text;
+  const auto exporter = exports_history(options) ? trace::to_history(text) : trace::to_perfetto(text);
+  trace::reorder_buffer ordered([&](const trace::trace_record& record) {
+    exporter->add(record);
+    if (text.size() >= write_chunk_bytes) {
+      out << text;
+      text.clear();
+    }
+  });
+  for (trace::trace_record record; out && records.next(record); record = {})
+    if (in_time_range(options, record.begin - records.start_time()))
+      ordered.add(std::move(record));
+  ordered.finish();
+  // A history cannot say that it is partial, so its check would pass or fail without reason.
+  if (const auto gap = exports_history(options) ? records.find_gap() : ""; !gap.empty())
+    throw usage_error("no history is written, because it would be incomplete: " + gap);
+  exporter->finish();
+  out << text;
 }
 
 exit_status export_trace(const export_options& options) {
   if (exports_history(options) && (options.from_s || options.until_s))
     throw usage_error("--from and --until cannot be used with history: a partial history cannot be checked");
-  app::reject_overwriting_input(options.out, options.input.files);
+  app::reject_overwriting_input(options.out);
   record_source records(options.input);
-  warn_if_files_missing(options, records.missing_members());
-  output out(options.out);
-  std::string text;
-  const auto exporter = exports_history(options) ? trace::to_history(text) : trace::to_perfetto(text);
-  trace::reorder_buffer ordered([&](const trace::trace_record& record) {
-    exporter->add(record);
-    if (text.size() >= write_chunk_bytes)
-      out.write(text);
-  });
-  trace::trace_record record;
-  for (bool first = true; records.next(record); first = false) {
-    if (first)
-      warn_if_mid_run(options, record);
-    if (in_time_range(options, record.begin - records.start_time()))
-      ordered.add(std::move(record));
+  if (exports_history(options)) {
+    std::ostringstream history; // a refusal leaves the output as it is
+    convert(options, records, history);
+    app::write_file(options.out, history.str());
+  } else {
+    app::write_file(options.out, [&](std::ostream& out) { convert(options, records, out); });
   }
-  ordered.finish();
-  try {
-    exporter->finish();
-  } catch (const trace::export_error& error) {
-    throw usage_error(error.what());
-  }
-  out.write(text);
-  out.close();
   return success;
 }
 

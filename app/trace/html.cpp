@@ -1,12 +1,12 @@
 // troupe-trace html: renders a run as an HTML report.
 
+#include "app/output_file.hpp"
 #include "app/trace/command.hpp"
 #include "app/web/report/page.hpp"
 #include "testkit/check/trace/client_history.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
-#include <iostream>
 #include <memory>
 
 namespace troupe::trace_app {
@@ -19,14 +19,11 @@ struct html_options {
 };
 
 exit_status html(const html_options& options) {
-  app::reject_overwriting_input(options.output_path, options.input.files);
+  app::reject_overwriting_input(options.output_path);
   const auto timeline = options.input.read();
   if (trace::lacks_server_replay(timeline)) // the report checks the replies
     throw app::server_tools_error("a report on a server's trace", "html");
-  if (options.output_path == "-")
-    web::write(timeline, std::cout);
-  else
-    web::write(timeline, options.output_path);
+  app::write_file(options.output_path, [&](std::ostream& out) { web::write(timeline, out); });
   return success;
 }
 

@@ -24,8 +24,8 @@ class record_source {
   bool next(trace::trace_record& record);
   /// Start of the run, in ns.
   std::int64_t start_time() const { return start_time_; }
-  /// See trace::missing_members.
-  const std::string& missing_members() const { return missing_members_; }
+  /// See trace::find_gap. Precondition: `next` has returned false.
+  std::string find_gap() const;
 
  private:
   bool next_line();
@@ -50,15 +50,13 @@ class record_source {
     std::size_t capacity = 0;
   };
 
-  std::string path_;
+  trace::recording streamed_; ///< with only its first record
   std::unique_ptr<std::FILE, closer> file_;
   line_buffer line_;
   std::size_t size_ = 0;
   std::size_t line_number_ = 0;
-  bool complete_ = false;
   bool finished_ = false;
   std::int64_t start_time_ = 0;
-  std::string missing_members_;
 };
 
 } // namespace troupe::trace_app

@@ -136,6 +136,7 @@ TEST_CASE("a script that does not reach its situation is reported, and proves no
   const temp_directory dir;
   const auto result =
       diagnose(dir, link_replica(dir, "variant.py", "never-commits"), {"--only", "early-read"});
+  CHECK(result.status != 0);
   CHECK(result.report["not_reached"].HasMember("early-read"));
   CHECK(result.report["not_exercised"].HasMember("read-before-commit"));
 }

@@ -137,18 +137,15 @@ TEST_CASE("export: errors print one line and exit with status 2") {
   CHECK(file_contents(dir / "a.jsonl").size() > 1000);
 }
 
-TEST_CASE("export: a truncated trace is exported up to the last complete line") {
+TEST_CASE("export: a truncated trace is exported for Perfetto up to the last complete line") {
   const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto text = file_contents(dir / "a.jsonl");
   dir.write("truncated.jsonl", text.substr(0, text.size() / 2));
-  for (const auto* target : targets) {
-    CAPTURE(target);
-    const auto result = export_to(dir, target, {"truncated.jsonl"});
-    CHECK(result.status == 0);
-    CHECK(result.err.find("is truncated: ignoring the rest of the file") != result.err.npos);
-    CHECK(result.out.size() > 1000);
-  }
+  const auto result = export_to(dir, "perfetto", {"truncated.jsonl"});
+  CHECK(result.status == 0);
+  CHECK(result.err.find("is truncated: ignoring the rest of the file") != result.err.npos);
+  CHECK(result.out.size() > 1000);
 }
 
 TEST_CASE("tools: write errors are reported and inputs are never overwritten") {

@@ -127,14 +127,15 @@ TEST_CASE("only ten failed runs of a command leave files") {
                               [](const auto& file) { return file.path().extension() == ".html"; }) == 10);
 }
 
-TEST_CASE("a flood passes as in the course, with a warning, and fails a chaos run") {
+TEST_CASE("a flood gets the course's grade, but is inconclusive, and fails a chaos run") {
   const temp_directory dir;
   const auto replica = link_replica(dir, "minimal.py", "floods");
   const auto course =
       simulate(dir, {"--replica", replica, "--seed", "1", dir.write("flood.json", R"({"lifetime": 30,
     "replicas": 5, "requests": 500, "max_packets": 3000, "events": [{"type": "kill_leader", "time": 25}]})")});
   CAPTURE(course.out);
-  CHECK(course.status == 0);
+  CHECK(course.status == 2);
+  CHECK(course.run()["passed"].GetBool());
   CHECK(contains(course.out, "warning: stopped at max_packets"));
   CHECK(contains(course.out, "no fault was tested"));
   CHECK(contains(course.out, "0000 message storm"));

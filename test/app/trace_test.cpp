@@ -332,8 +332,8 @@ TEST_CASE("trace: the files of real replicas merge into one timeline") {
   CHECK(partial.status == 2);
   CHECK(partial.out.ends_with("linearizability: unknown: missing traces of 0002\n"));
   const auto exported = run_process(dir, {TROUPE_TRACE, "export", "--to", "history", "t.jsonl.0001"});
-  CHECK(exported.status == 0);
-  CHECK(exported.err.find("troupe-trace: the traces of 0000, 0002 are not given") != exported.err.npos);
+  CHECK(exported.status == 2);
+  CHECK(exported.err.find("incomplete: missing traces of 0000, 0002") != exported.err.npos);
   dir.write("again.jsonl", file_contents(dir / "t.jsonl"));
   const auto mixed = run_process(dir, {TROUPE_CHECK, "trace", "t.jsonl", "t.jsonl.0000", "again.jsonl"});
   CHECK(mixed.status == 3);

@@ -41,6 +41,7 @@ troupe_library(troupe_trace_check INSTALL
   SOURCES
     trace/client_attempts.cpp
     trace/client_history.cpp
+    trace/completeness.cpp
     trace/delays.cpp
     trace/explain_stall.cpp
     trace/explain_value.cpp

@@ -246,7 +246,7 @@ void chaos_clients::check_for_stall(instant now) {
 void chaos_clients::check_linearizability() {
   const auto checked = history::check(history_);
   if (checked.verdict == history::verdict::unknown)
-    log_.stats.warnings.push_back("linearizability is unknown: " + checked.unknown_reason);
+    log_.report_untested("linearizability is unknown: " + checked.unknown_reason);
   if (!checked.counterexample)
     return;
   const auto& operation = checked.counterexample->conflict[checked.counterexample->offending_index];
@@ -267,7 +267,7 @@ void chaos_clients::check_progress(instant now) {
     return;
   // A correct cluster that replicates one entry with each heartbeat can need minutes for its backlog.
   if (last_answer_ && healed_at_ != never && now - *last_answer_ < std::chrono::seconds(max_stall_seconds))
-    return log_.stats.warnings.push_back(
+    return log_.report_untested(
         fmt::format("the cluster is slow: {:.0f} s after the faults ended, it was still working through its "
                     "requests, so the final gets were not all checked",
                     in_seconds(now - healed_at_)));

@@ -61,6 +61,41 @@ std::vector<std::string> failed_checks(const scenario& scenario, const run_stats
   return failed;
 }
 
+bool aims_at_leader(event_type type) {
+  using enum event_type;
+  return type == kill_leader || type == crash_leader || type == pause_leader || type == part_leader;
+}
+
+/// Says why the scenario's faults have not been tested; empty if they have. If only some found no target, as
+/// during an election, the others still test the replicas.
+std::string find_missing_faults(const run_stats& stats) {
+  using enum event_type;
+  bool has_skipped = false;
+  bool has_injected = false;
+  for (const auto& event : stats.events) {
+    if (aims_at_leader(event.type) && !stats.has_had_leader)
+      return fmt::format("no replica ever named a leader, so {} had no target", to_string(event.type));
+    if (event.type == part_end || event.type == resume || event.type == restart)
+      continue;
+    (event.targets.empty() && !is_network_fault(event.type) ? has_skipped : has_injected) = true;
+  }
+  return has_skipped && !has_injected
+             ? "no event of the scenario found a target, so its faults were not tested"
+             : "";
+}
+
+std::vector<std::string> find_untested(const scenario& scenario, const run_stats& stats) {
+  std::vector<std::string> untested;
+  const bool needs_get = stats.gets > 0 || (scenario.workload && stats.gets_not_generated > 0);
+  if (stats.gets_ok + stats.puts_ok == 0)
+    untested.emplace_back("no request succeeded, so there was nothing to check");
+  else if (needs_get && stats.gets_ok == 0)
+    untested.emplace_back("no get succeeded, so no value was checked");
+  if (auto reason = find_missing_faults(stats); !reason.empty())
+    untested.push_back(std::move(reason));
+  return untested;
+}
+
 } // namespace
 
 missed_rates find_missed_rates(const scenario& scenario, const run_stats& stats) {
@@ -106,8 +141,13 @@ int tier_of(double value, const tier_limits& limits) {
 
 verdict grade(const scenario& scenario, const run_stats& stats) {
   verdict result{failed_checks(scenario, stats), std::nullopt, stats.warnings};
+  auto untested = result.passed() ? find_untested(scenario, stats) : std::vector<std::string>();
   if (stats.stopped_at_max_packets)
-    result.warnings.push_back(early_stop_warning(scenario, stats));
+    untested.push_back(early_stop_warning(scenario, stats));
+  result.warnings.insert(result.warnings.end(), untested.begin(), untested.end());
+  untested.insert(untested.end(), stats.untested.begin(), stats.untested.end());
+  if (result.passed())
+    result.untested = std::move(untested);
   if (stats.is_partial)
     result.warnings.push_back(
         fmt::format("cut short after {:.1f} s, so its counts are partial", in_seconds(stats.elapsed)));

@@ -22,8 +22,12 @@ struct verdict {
   std::optional<course::tiers> tiers;     ///< nullopt if the scenario has no benchmarks
 
   std::vector<std::string> warnings{}; ///< reasons to distrust a pass
+  /// What a run that has passed should have tested, but has not. These are among the warnings too, and do not
+  /// affect the course's grade.
+  std::vector<std::string> untested{};
 
   bool passed() const { return failed_checks.empty(); }
+  bool is_inconclusive() const { return !untested.empty(); }
 };
 
 /// The index of the first limit that `value` is strictly below, or 3.

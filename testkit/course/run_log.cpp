@@ -110,6 +110,11 @@ void run_log::reject(replica_id replica, replica_error kind, const std::string& 
   note_failure({failure_kind::protocol_error, replica, reason, now});
 }
 
+void run_log::report_untested(const std::string& text) {
+  stats.warnings.push_back(text);
+  stats.untested.push_back(text);
+}
+
 void run_log::report_violation(const failure& what) {
   stats.violations.push_back(to_string(what));
   note_failure(what);

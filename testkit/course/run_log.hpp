@@ -156,6 +156,8 @@ struct run_stats {
   std::vector<std::string> violations;
   std::optional<failure> first_failure; ///< the earliest one; not set by the checks in `grade`
   std::vector<std::string> warnings;    ///< reasons to distrust a pass
+  std::vector<std::string> untested;    ///< those warnings that make a pass inconclusive
+  bool has_had_leader = false;          ///< whether any replica was ever named as the leader
   std::uint64_t valid_messages = 0;     ///< of any kind; none at all hints at a wrong transport
 
   /// Request counts as originally drawn, before gets without a key were turned into puts.
@@ -178,6 +180,8 @@ class run_log {
   void count_incorrect(const std::string& reason);
   /// Reports a message that breaks the protocol, and counts it as incorrect.
   void reject(replica_id replica, replica_error kind, const std::string& detail, instant now);
+  /// Warns that the run has not tested something that it should have.
+  void report_untested(const std::string& text);
   void report_violation(const failure& what);
   /// Keeps the failure unless there is an earlier one.
   void note_failure(const failure& what);

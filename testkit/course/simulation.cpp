@@ -398,8 +398,8 @@ void simulation::count_other_message(peer_info& sender, instant now) {
   log_.report_error(sender.id, replica_error::message_storm, detail, now);
   if (!is_course())
     return log_.report_violation({failure_kind::failed_check, sender.id, "message storm: " + detail, now});
-  log_.stats.warnings.push_back(fmt::format("stopped after {:.1f} s, because {} had sent {}",
-                                            in_seconds(now - start_), to_string(sender.id), detail));
+  log_.report_untested(fmt::format("stopped after {:.1f} s, because {} had sent {}", in_seconds(now - start_),
+                                   to_string(sender.id), detail));
 }
 
 /// A replica that is blocked for good looks like a killed one, so the others can hide it.
@@ -414,6 +414,7 @@ void simulation::warn_of_silence(const peer_info& peer, instant now) {
 void simulation::finish(instant now) {
   finished_ = true;
   log_.stats.elapsed = now - start_;
+  log_.stats.has_had_leader = last_known_leader_ != no_replica;
   for (const auto& [arrival, message] : delayed_)
     consume(message, "held");
   if (options_.adversary)

@@ -13,6 +13,7 @@ troupe_library(troupe_diagnosis
     message_body.cpp
     milestones.cpp
     protocol.cpp
+    protocol_check.cpp
     provocation/provocations.cpp
     provocation/provoker.cpp
     provocation/steps.cpp

@@ -72,7 +72,6 @@ int run_with_processes(const CLI::App& command, process_chaos arguments) {
   constexpr double max_seconds = 600;
   auto& given = arguments.shared;
   auto& opts = arguments.scenario;
-  validate_outputs(given, opts.history);
   for (const auto* name : {"--keep", "--shrink-reruns"})
     if (command.count(name) > 0)
       throw usage_error(fmt::format("{} cannot be combined with --replica", name));
@@ -93,6 +92,7 @@ int run_with_processes(const CLI::App& command, process_chaos arguments) {
   opts.max_failures = given.max_failures;
   set_chaos_options(opts, given.fault_phase_s, given.faults);
   complete_replica_options(command, opts);
+  validate_outputs(given, opts.history);
   return simulate(opts);
 }
 

@@ -90,6 +90,9 @@ class chaos_session {
     else if (options_.shrink)
       shrink(failed_.begin()->first);
     print_totals(wall_time);
+    const auto untested = failed_.empty() ? find_untested() : "";
+    if (!untested.empty())
+      fmt::print("unknown: {}\n", untested);
     if (interrupted)
       fmt::print("interrupted after {} of {}\n", totals_.runs, app::pluralize(options_.runs, "run"));
     else if (totals_.runs < options_.runs)
@@ -101,10 +104,19 @@ class chaos_session {
       return 1;
     if (!write_errors_.empty())
       return 2;
-    return interrupted ? 130 : 0;
+    return interrupted ? 130 : untested.empty() ? 0 : 2;
   }
 
  private:
+  /// What all runs together should have tested, but have not; empty if there is nothing.
+  std::string_view find_untested() const {
+    if (!options_.keep.empty()) // it leaves out faults and requests on purpose
+      return {};
+    if (totals_.answered == 0)
+      return "no request succeeded, so no reply was checked";
+    return !options_.faults.empty() && totals_.faults.empty() ? no_fault_injected : "";
+  }
+
   testkit::chaos::schedule schedule_of(std::uint64_t seed) const {
     auto schedule = testkit::chaos::generate_schedule(seed, subject_.schedules);
     if (subject_.replication)
@@ -321,8 +333,9 @@ std::string list_faults(const testkit::chaos::target& target) {
 CLI::App& add_chaos_subcommand(CLI::App& program, chaos_options& options, const chaos_help& help) {
   auto& app = *program.add_subcommand(
       "chaos", "Runs and checks random clusters, workloads and faults on virtual time");
-  app.footer(fmt::format("Example: {}\nExit status: 0 if all invariants held, 1 for a violation, 2 for bad "
-                         "input or a write error, "
+  app.footer(fmt::format("Example: {}\nExit status: 0 if all invariants held, 1 for a violation, 2 if the "
+                         "runs were inconclusive, for bad "
+                         "input or for a write error, "
                          "130 if interrupted.",
                          help.example));
   app.add_option("--seed", options.seed, "Seed of the first run; incremented for each further run")
@@ -369,12 +382,10 @@ void validate_outputs(const chaos_options& options, const std::string& history) 
   reject_stdout(options.html, "report");
   reject_stdout(history, "history");
   reject_stdout(options.trace, "trace");
-  if (options.runs == 1 && !options.shrink)
-    require_writable(options.trace);
-  else
-    require_writable_parent(options.trace); // the names will have the seeds
-  require_writable(options.html);
-  require_writable(history);
+  const bool has_seeds_in_names = options.runs > 1 || options.shrink;
+  if (has_seeds_in_names)
+    require_writable_parent(options.trace);
+  app::prepare_outputs({has_seeds_in_names ? "" : options.trace, options.html, history});
 }
 
 int run_chaos_session(const chaos_options& options, chaos_subject subject) {

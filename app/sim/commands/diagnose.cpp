@@ -13,27 +13,22 @@ namespace troupe::sim {
 
 namespace {
 
-constexpr int inconclusive = 2;
-
 int diagnose(const diagnose_options& opts) {
-  app::reject_overwriting_input(opts.json, {opts.replica, opts.protocol_argument});
-  if (opts.json != "-")
-    require_writable(opts.json);
+  app::prepare_outputs({opts.json});
   const watchdog guard;
   const stop_signal stop(stop_signal::on_second_signal::ignore);
   const auto report = run_diagnosis(opts, guard, stop.descriptor());
   auto* const out = opts.json == "-" ? stderr : stdout;
   fmt::print(out, "{}", format_text(report, opts.verbose || !opts.only.empty(), use_colour(fileno(out))));
-  if (opts.json == "-")
-    fmt::print("{}", format_json(report));
-  else if (!opts.json.empty())
-    write_file(opts.json, format_json(report));
+  if (!opts.json.empty())
+    app::write_file(opts.json, format_json(report));
   if (report.end == diagnosis_report::ending::interrupted)
     return interrupted;
   if (report.has_violation_or_failure())
     return some_failed;
-  return report.protocol.is_recognized() && report.end == diagnosis_report::ending::complete ? 0
-                                                                                             : inconclusive;
+  const bool is_conclusive = report.is_recognized() && report.end == diagnosis_report::ending::complete &&
+                             report.find_untested().empty();
+  return is_conclusive ? all_passed : inconclusive;
 }
 
 } // namespace
@@ -44,7 +39,8 @@ void add_diagnose_command(CLI::App& app, int& status) {
       "diagnose", "Finds the rules of Raft that a replica breaks, and explains its grades");
   command->footer("Example: troupe-sim diagnose --replica ./3700kvstore\n"
                   "Exit status: 1 for a crash, a violation or a failed run; otherwise 2 if the protocol was "
-                  "not recognized, if the time limit cut the diagnosis short, or for bad input; otherwise 0. "
+                  "not recognized, if a run was inconclusive, if the time limit cut the diagnosis short, or "
+                  "for bad input; otherwise 0. "
                   "130 if interrupted.");
   add_replica_options(*command, *opts);
   command->get_option("--replica")->required();

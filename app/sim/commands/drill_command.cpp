@@ -1,5 +1,6 @@
 #include "app/sim/commands/drill_command.hpp"
 
+#include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/play/prompt.hpp"
 #include "app/sim/reports/output_files.hpp"
@@ -24,14 +25,13 @@ struct drill_arguments {
 };
 
 void check_drill_outputs(const drill_arguments& arguments) {
-  app::reject_duplicate_outputs({arguments.trace, arguments.html});
+  app::protect_inputs(arguments.files);
   for (const auto& path : {arguments.trace, arguments.html}) {
     if (!path.empty() && arguments.files.size() > 1)
       throw usage_error("--trace and --html require one drill; TROUPE_TRACE_DIR traces several");
     reject_stdout(path, "trace or a report");
-    app::reject_overwriting_input(path, arguments.files);
-    require_writable(path);
   }
+  app::prepare_outputs({arguments.trace, arguments.html});
 }
 
 /// Runs the drill once more, if a trace or a page is wanted.
@@ -45,48 +45,50 @@ void write_drill_trace(const testkit::drills::parsed_drill& parsed, const drill_
       trace_drill(parsed, "troupe-sim drill " + testkit::shell_word(parsed.file_name),
                   [&](trace::recorder& recorder) { testkit::drills::run_drill(parsed, nullptr, &recorder); });
   if (!path.empty())
-    write_file(path, text);
+    app::write_file(path, text);
   if (!arguments.html.empty())
-    write_html_report(text, name, arguments.html);
+    write_html_report(text, path.empty() ? name : path, arguments.html);
   for (const auto& written : {path, arguments.html})
     if (!written.empty())
       print_line("wrote " + written);
 }
 
-/// False if an expectation was not met.
-bool run_one(const testkit::drills::parsed_drill& parsed, const drill_arguments& arguments) {
+exit_status run_one(const testkit::drills::parsed_drill& parsed, const drill_arguments& arguments) {
   if (arguments.verbose && arguments.files.size() > 1)
     print_line(parsed.file_name + ":");
   const auto name = std::filesystem::path(parsed.file_name).stem().string();
   const auto failure =
       testkit::drills::run_drill(parsed, arguments.verbose ? print_line : testkit::drills::event_logger());
-  const std::string verdict = failure ? "FAILED" : "ok";
+  const bool is_inconclusive = !failure && testkit::drills::is_inconclusive(parsed);
+  const std::string verdict = failure ? "FAILED" : is_inconclusive ? "unknown" : "ok";
   print_line(name == "-" && parsed.title.empty() ? verdict
                                                  : fmt::format("{:<6}  {}: {}", verdict, name, parsed.title));
   if (failure)
     std::fputs(testkit::drills::describe(*failure, parsed.file_name).c_str(), stdout);
+  if (is_inconclusive)
+    print_line("  the drill expects nothing, and no request succeeded, so there is nothing to check");
   write_drill_trace(parsed, arguments);
   std::fflush(stdout);
-  return !failure;
+  return failure ? some_failed : is_inconclusive ? inconclusive : all_passed;
 }
 
 int run_drill_files(drill_arguments arguments) {
   check_drill_outputs(arguments);
   if (arguments.files == std::vector<std::string>{"-"}) {
     const auto parsed = run_standard_input(std::exchange(arguments.verbose, false));
-    return !parsed || run_one(*parsed, arguments)
-               ? 0
-               : 1; // only the whole drill tells which violations it expects
+    // Only the whole drill tells which violations it expects.
+    return parsed ? run_one(*parsed, arguments) : all_passed;
   }
   // Parse all files first, so that a syntax error is reported before anything runs.
   std::vector<testkit::drills::parsed_drill> parsed_files;
   for (const auto& file : arguments.files)
     parsed_files.push_back(file == "-" ? testkit::drills::parse(app::read_file(file), file)
                                        : testkit::drills::load(file));
-  bool passed = true;
+  auto status = all_passed;
   for (const auto& parsed : parsed_files)
-    passed = run_one(parsed, arguments) && passed;
-  return passed ? 0 : 1;
+    if (const auto next = run_one(parsed, arguments); next != all_passed && status != some_failed)
+      status = next;
+  return status;
 }
 
 } // namespace
@@ -111,7 +113,7 @@ void add_drill_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<drill_arguments>();
   auto* command = app.add_subcommand("drill", "Runs drills that control a cluster message by message");
   command->footer("Example: troupe-sim drill --verbose test/drills/figure-7.txt\nExit status: 0 if all "
-                  "expectations were met, 1 if one was not, 2 for bad input.");
+                  "expectations were met, 1 if one was not, 2 if a drill checks nothing or for bad input.");
   command
       ->add_option("file", arguments->files,
                    "Drill files (see docs/drills.md); - runs each line of standard input as it arrives")

@@ -40,16 +40,19 @@ std::string size_of(const course::scenario& config) {
 
 /// Replaces the file in one step, so that it is whole even if the simulator is killed.
 void save_scenario(const course::scenario& config, const std::string& path) {
+  app::reject_overwriting_input(path);
   const auto temporary = path + ".new";
-  write_file(temporary, course::format_scenario(config));
+  app::write_file(temporary, course::format_scenario(config));
   std::filesystem::rename(temporary, path);
 }
 
 } // namespace
 
 process_session::process_session(const options& opts, const watchdog& guard, int stop_fd, terminal& console)
-    : options_(opts), console_(console), settings_{opts.replica, guard, stop_fd} {
+    : options_(opts), console_(console),
+      protocol_check_(opts.protocol), settings_{opts.replica, guard, stop_fd} {
   settings_.protocol = opts.protocol;
+  settings_.protocol_check = &protocol_check_;
   if (opts.mode == run_mode::real && !opts.trace.empty())
     settings_.replica_traces = opts.trace;
   else if (opts.mode == run_mode::real && !opts.html.empty())

@@ -28,6 +28,8 @@ class process_session {
 
   /// The explanations of the first failed runs, in the order of their plans.
   std::string reports() const;
+  /// The parts of the protocol file that have matched nothing in any run.
+  std::vector<std::string> protocol_mismatches() const { return protocol_check_.find_mismatches(); }
   /// Writes the files of --trace, --html and --history. Throws usage_error.
   void write_requested_files() const;
   /// Shrinks the first failed run on virtual time, shows the progress, and returns the report. Prefers one
@@ -47,6 +49,7 @@ class process_session {
   const options& options_;
   terminal& console_;
   std::optional<scratch_directory> scratch_; ///< for the replicas' own traces, with --html alone
+  diagnosis::protocol_check protocol_check_;
   process_settings settings_;
   std::atomic<bool> needs_real_time_ = false;
   std::atomic<bool> cannot_start_ = false;

@@ -2,6 +2,7 @@
 
 #include "actors/runtime/loop_scheduler.hpp"
 #include "app/sim/commands/process_session.hpp"
+#include "app/sim/reports/chaos_report.hpp"
 #include "app/sim/reports/failure_report.hpp"
 #include "app/sim/reports/json_report.hpp"
 #include "app/sim/reports/output_files.hpp"
@@ -58,15 +59,11 @@ std::vector<run_plan> make_plans(const options& opts) {
 
 /// Fails before the first run if a file cannot be written.
 void check_outputs(const options& opts) {
-  const std::vector outputs{opts.json, opts.trace, opts.html, opts.history};
-  for (const auto& path : outputs)
-    app::reject_overwriting_input(path, opts.scenarios);
-  app::reject_duplicate_outputs(outputs);
+  if (!opts.chaos)
+    app::protect_inputs(opts.scenarios);
   reject_stdout(opts.html, "report");
   reject_stdout(opts.trace, "trace");
-  for (const auto& path : outputs)
-    if (path != "-")
-      require_writable(path);
+  app::prepare_outputs({opts.json, opts.trace, opts.html, opts.history});
   if (!opts.trace.empty())
     remove_replica_traces(opts.trace, opts.mode == run_mode::real);
 }
@@ -154,6 +151,25 @@ bool has_sent_too_little(const std::vector<run_result>& results, const options& 
          });
 }
 
+/// Adds what only all runs together can show.
+void add_untested(run_results& outcome, const options& opts, const process_session& processes) {
+  for (const auto& mismatch : processes.protocol_mismatches())
+    outcome.untested.push_back(fmt::format("{}: {}", opts.protocol_argument, mismatch));
+  if (opts.chaos && opts.names_faults &&
+      std::ranges::all_of(outcome.results, [](const run_result& run) { return run.stats.events.empty(); }))
+    outcome.untested.emplace_back(no_fault_injected);
+}
+
+exit_status status_of(const run_results& outcome) {
+  const auto& runs = outcome.results;
+  if (!std::ranges::all_of(runs, &course::verdict::passed, &run_result::verdict))
+    return some_failed;
+  return outcome.untested.empty() &&
+                 std::ranges::none_of(runs, &course::verdict::is_inconclusive, &run_result::verdict)
+             ? all_passed
+             : inconclusive;
+}
+
 void print_summary(const run_results& outcome, const options& opts) {
   const auto& results = outcome.results;
   const bool colour = use_colour(STDOUT_FILENO);
@@ -178,16 +194,11 @@ void print_summary(const run_results& outcome, const options& opts) {
   if (const auto broken = list_violations(results); !broken.empty())
     fmt::print("broken rules of Raft: {}. For the evidence, run: troupe-sim diagnose{}\n", broken,
                replica_arguments(opts));
+  for (const auto& reason : outcome.untested)
+    fmt::print("unknown: {}\n", reason);
   if (results.size() < outcome.planned)
     fmt::print("{} after {} of {}\n", outcome.stopped ? "interrupted" : "stopped", results.size(),
                app::pluralize(outcome.planned, "run"));
-}
-
-void write_json(const run_results& outcome, const std::string& path) {
-  if (path == "-")
-    fmt::print("{}", format_json(outcome));
-  else if (!path.empty())
-    write_file(path, format_json(outcome));
 }
 
 /// With `--json -`, standard output is taken.
@@ -222,10 +233,12 @@ exit_status simulate(const options& opts) {
   for (auto& result : results)
     if (result)
       outcome.results.push_back(std::move(*result));
+  add_untested(outcome, opts, processes);
   if (opts.json != "-")
     print_summary(outcome, opts);
   print_text(processes.reports(), opts);
-  write_json(outcome, opts.json);
+  if (!opts.json.empty())
+    app::write_file(opts.json, format_json(outcome));
   // These come after the grades, because they can be slow or fail.
   actors.write_requested_files();
   processes.write_requested_files();
@@ -234,11 +247,7 @@ exit_status simulate(const options& opts) {
       print_text(fmt::format("wrote {}\n", path), opts);
   if (opts.shrink && !outcome.stopped)
     print_text(processes.shrink_first_failure(), opts);
-  if (stop_requested(stop.descriptor()))
-    return interrupted;
-  return std::ranges::all_of(outcome.results, [](const run_result& run) { return run.verdict.passed(); })
-             ? all_passed
-             : some_failed;
+  return stop_requested(stop.descriptor()) ? interrupted : status_of(outcome);
 }
 
 } // namespace troupe::sim

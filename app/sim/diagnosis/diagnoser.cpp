@@ -49,8 +49,10 @@ std::string stem_of(const experiment& item) { return "diagnosis-" + item.name; }
 
 /// Also before overwriting one, which would follow a link.
 void remove_own_file(const std::string& name) {
+  const auto path = failure_directory() / name;
+  app::reject_overwriting_input(path);
   std::error_code ignored;
-  std::filesystem::remove(failure_directory() / name, ignored);
+  std::filesystem::remove(path, ignored);
 }
 
 /// The viewer's fragment for the whole evidence. It selects the event with this id.
@@ -64,9 +66,11 @@ std::string view_of(const diagnosis::finding& found, std::uint64_t event) {
 class diagnoser {
  public:
   diagnoser(diagnose_options opts, const watchdog& guard, int stop_fd)
-      : options_(std::move(opts)), settings_{options_.replica, guard, stop_fd} {
+      : options_(std::move(opts)),
+        protocol_check_(options_.protocol), settings_{options_.replica, guard, stop_fd} {
     settings_.is_cancelled = [this](duration) { return is_out_of_time(); };
     settings_.recognizes_protocol = settings_.checks_rules = false;
+    settings_.protocol_check = &protocol_check_;
     report_.replica = options_.replica_argument;
     report_.seed = options_.seed.value_or(std::random_device()());
   }
@@ -76,6 +80,8 @@ class diagnoser {
       report_.command =
           fmt::format("troupe-sim diagnose{} --seed {}", replica_arguments(options_), report_.seed);
       play_all();
+      if (!has_skipped_)
+        report_.protocol_mismatches = protocol_check_.find_mismatches();
     }
     if (has_skipped_)
       report_.end = diagnosis_report::ending::time_limit;
@@ -271,6 +277,8 @@ class diagnoser {
       known.timers = diagnosis::measure_timers(
           known.timers.need_messages ? calibration : read({purpose::calibration, purpose::survey}), known);
     }
+    for (const auto& run : transcripts) // --only may keep these from being analyzed
+      protocol_check_.add(run.second, known);
     report_.protocol = known;
   }
 
@@ -422,11 +430,12 @@ class diagnoser {
     }
     remove_own_file("index.html");
     const auto path = (failure_directory() / "index.html").string();
-    write_file(path, format_page(report_));
+    app::write_file(path, format_page(report_));
     report_.page = path;
   }
 
   diagnose_options options_;
+  diagnosis::protocol_check protocol_check_;
   process_settings settings_;
   const std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
   double share_of_limit_ = share_of_runs;

@@ -212,6 +212,19 @@ bool diagnosis_report::has_violation_or_failure() const {
          std::ranges::any_of(runs, [](const auto& item) { return !item.second.result.verdict.passed(); });
 }
 
+/// Scripts depend on chance, so some of them may miss their situation, but not all.
+std::string diagnosis_report::find_untested() const {
+  bool has_tested = false;
+  for (const auto& [plan, played] : runs) {
+    const auto& verdict = played.result.verdict;
+    if (plan->is_course() && verdict.is_inconclusive())
+      return fmt::format("in {}, {}", plan->name, verdict.untested.front());
+    has_tested = has_tested || (played.script.missed.empty() && !verdict.is_inconclusive() &&
+                                !played.result.stats.is_partial);
+  }
+  return has_tested ? "" : "no run has reached its situation and its end";
+}
+
 std::vector<run_result> diagnosis_report::course_results() const {
   std::vector<run_result> results;
   for (const auto& [plan, played] : runs)
@@ -229,7 +242,8 @@ std::string format_json(const diagnosis_report& report) {
     out.member("seed", report.seed);
     out.member("started", !report.transport.empty());
     out.member("transport", report.transport);
-    out.member("recognized", report.protocol.is_recognized());
+    out.member("recognized", report.is_recognized());
+    out.member("protocol_mismatches", report.protocol_mismatches);
     out.member("interrupted", report.end == diagnosis_report::ending::interrupted);
     out.member("complete", report.end == diagnosis_report::ending::complete);
     out.member("start_failure", report.start_failure);

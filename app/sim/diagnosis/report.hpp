@@ -68,6 +68,9 @@ struct diagnosis_report {
   /// The most frequent reasons come first.
   std::vector<lost_tier> find_lost_tiers() const;
   bool has_violation_or_failure() const;
+  bool is_recognized() const { return protocol.is_recognized() && protocol_mismatches.empty(); }
+  /// Why the runs would not be conclusive even with a recognized protocol, as a clause; empty if they would.
+  std::string find_untested() const;
   std::vector<run_result> course_results() const;
   std::string replay_of(const experiment& item) const { return command + " --only " + item.name; }
 
@@ -77,6 +80,7 @@ struct diagnosis_report {
   std::string start_failure; ///< lines that say why
   std::uint64_t seed = 0;
   diagnosis::protocol protocol;
+  std::vector<std::string> protocol_mismatches; ///< see diagnosis::protocol_check
   std::string protocol_file;                    ///< a path, if the protocol could be saved
   std::string page;                             ///< likewise for index.html
   std::vector<diagnosis::milestone> milestones; ///< only of an unfinished replica

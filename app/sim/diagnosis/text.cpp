@@ -251,6 +251,19 @@ std::string describe_unrecognized(const diagnosis_report& report) {
       report.protocol_file.empty() ? "a file" : "a copy of " + report.protocol_file);
 }
 
+/// A sentence after a space, or nothing.
+std::string describe_conclusion(const diagnosis_report& report) {
+  if (!report.protocol_mismatches.empty())
+    return fmt::format(" The verdict is unknown for the rules that need these parts of the protocol file, "
+                       "which never matched: {}.",
+                       fmt::join(report.protocol_mismatches, "; "));
+  if (report.has_violation_or_failure())
+    return {};
+  const auto untested = report.find_untested();
+  return untested.empty() ? " No violation was found."
+                          : fmt::format(" The verdict is unknown: {}.", untested);
+}
+
 // ---- the evidence
 
 std::string format_evidence(const diagnosis_report& report, bool colour) {
@@ -290,7 +303,8 @@ std::string describe_outcome(const diagnosis_report& report) {
                         : report.end == ending::time_limit ? "The time limit has ended the diagnosis early. "
                                                            : "";
   if (report.runs.empty() && report.end == ending::complete)
-    return describe_unrecognized(report);
+    return report.protocol_mismatches.empty() ? describe_unrecognized(report)
+                                              : "No run was played." + describe_conclusion(report);
   if (report.runs.empty())
     return fmt::format("{}No run was completed, so no rule was checked.", partial);
   std::array<std::size_t, 2> played{}, failed{}; // the others, and the course's
@@ -300,7 +314,7 @@ std::string describe_outcome(const diagnosis_report& report) {
   }
   return fmt::format("{}{} of {} of the course failed, and {} of {}.{}", partial, failed[1],
                      app::pluralize(played[1], "scenario"), failed[0], app::pluralize(played[0], "other run"),
-                     report.has_violation_or_failure() ? "" : " No violation was found.");
+                     describe_conclusion(report));
 }
 
 std::vector<std::string> describe_milestones(const diagnosis_report& report) {
@@ -358,8 +372,10 @@ std::string list_steps(const diagnosis_report::run& run) {
 }
 
 std::string list_protocol(const diagnosis_report& report) {
-  std::string text = report.protocol.is_recognized() ? "The protocol was recognized:\n"
-                                                     : "Only this much of the protocol was recognized:\n";
+  std::string text = !report.protocol_mismatches.empty()
+                         ? "The protocol file does not fit the messages. This was assumed:\n"
+                     : report.protocol.is_recognized() ? "The protocol was recognized:\n"
+                                                       : "Only this much of the protocol was recognized:\n";
   for (const auto& [role, patterns] : report.protocol.patterns)
     for (const auto& item : patterns)
       text += fmt::format("  {:<17} {}\n", to_string(role), describe(item));

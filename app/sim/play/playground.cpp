@@ -75,10 +75,10 @@ http_response answer_page(const std::string& first_drill, const std::string& rou
 
 void export_recording(const play_arguments& arguments) {
   reject_stdout(arguments.export_path, "recording");
-  app::reject_overwriting_input(arguments.export_path, {arguments.file});
-  write_file(arguments.export_path, arguments.file.empty()
-                                        ? recording_of_lessons()
-                                        : recording_of(arguments.file, drills::read_file(arguments.file)));
+  app::protect_inputs({arguments.file});
+  app::write_file(arguments.export_path,
+                  arguments.file.empty() ? recording_of_lessons()
+                                         : recording_of(arguments.file, drills::read_file(arguments.file)));
   fmt::print("wrote {}\n", arguments.export_path);
 }
 

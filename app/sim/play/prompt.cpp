@@ -150,7 +150,7 @@ class drill_prompt {
   void save(const std::string& path) {
     if (path.empty())
       throw std::runtime_error("save needs the name of a file");
-    write_file(path, session_->saved_text());
+    app::write_file(path, session_->saved_text());
     fmt::print("wrote {}\n", path);
   }
 

@@ -8,6 +8,10 @@
 
 namespace troupe::sim {
 
+/// Why a search with --faults is inconclusive.
+inline constexpr std::string_view no_fault_injected =
+    "none of the faults that --faults names occurred; raise --runs or --for";
+
 /// Inserts the seed into a path: `runs.jsonl` becomes `runs-4711.jsonl`.
 std::string trace_path_for_seed(const std::string& path, std::uint64_t seed);
 

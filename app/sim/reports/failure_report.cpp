@@ -53,6 +53,8 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
                          const std::optional<course::failure>& failure,
                          const std::vector<illustrated_finding>& focus) {
   annotated_trace result{{}, {.grades = grade_lines(outcome.result)}};
+  if (outcome.result.verdict.is_inconclusive())
+    result.notes.doubt = outcome.result.verdict.untested.front();
   for (auto& line : result.notes.grades)
     std::ranges::replace(line, '`', '"');
   std::vector<diagnosis::evidence_item> links;
@@ -189,7 +191,7 @@ std::string write_output(const process_outcome& outcome, const std::string& stem
   if (!outcome.recording.has_output())
     return {};
   return try_to_write("output", stem + ".log", [&](const std::string& path) {
-    write_file(path, [&](std::ostream& out) { outcome.recording.write_output(out); });
+    app::write_file(path, [&](std::ostream& out) { outcome.recording.write_output(out); });
   });
 }
 
@@ -264,11 +266,11 @@ std::string report_failure(const process_outcome& outcome, const trace::header& 
   auto text = explanation_of(trace.text) + last_output_of(outcome) + cause_of(outcome.result, cause);
   if (opts.html.empty())
     text += try_to_write("page", stem + ".html", [&](const std::string& path) {
-      write_html_report(trace.text, stem, path, trace.notes);
+      write_html_report(trace.text, opts.trace.empty() ? stem : opts.trace, path, trace.notes);
     });
   if (opts.trace.empty())
     text += try_to_write("trace", stem + ".jsonl",
-                         [&](const std::string& path) { write_file(path, trace.text); });
+                         [&](const std::string& path) { app::write_file(path, trace.text); });
   return text + write_output(outcome, stem);
 }
 
@@ -293,7 +295,7 @@ run_page write_run_page(const process_outcome& outcome, const trace::header& hea
 std::string save_protocol(const diagnosis::protocol& known) {
   std::string saved;
   try_to_write("protocol", "protocol.json", [&](const std::string& path) {
-    write_file(path, format_protocol(known));
+    app::write_file(path, format_protocol(known));
     saved = path;
   });
   return saved;
@@ -319,7 +321,7 @@ void write_requested_files(const process_outcome& outcome, const trace::header& 
   const auto [trace, notes, last_events] =
       trace_of(outcome, header, outcome.result.stats.first_failure, causes);
   if (!opts.trace.empty())
-    write_file(opts.trace, trace);
+    app::write_file(opts.trace, trace);
   if (opts.html.empty())
     return;
   std::vector<trace::recording> files;

@@ -118,6 +118,7 @@ void write_run(json_writer& out, const run_result& run) {
   out.member("partial", run.stats.is_partial);
   out.member("failed_checks", run.verdict.failed_checks);
   out.member("warnings", run.verdict.warnings);
+  out.member("untested", run.verdict.untested);
   out.member("tiers", run.verdict.tiers);
   out.member("findings", run.analysis.findings, [&](const auto& found) { write_finding(out, found); });
   std::vector<std::string_view> causes;
@@ -160,6 +161,7 @@ std::string format_json(const run_results& outcome) {
     out.member("findings", distinct_findings(results),
                [&](const auto& item) { write_finding(out, item.second); });
     out.member("tier_sum", tier_sum(rows));
+    out.member("untested", outcome.untested);
     out.member("planned_runs", outcome.planned);
     out.member("interrupted", outcome.stopped);
   });

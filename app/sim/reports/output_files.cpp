@@ -51,19 +51,8 @@ void remove_replica_traces(const std::string& trace, bool are_names_needed) {
   }
 }
 
-void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill) {
-  std::ofstream file(path, std::ios::binary);
-  fill(file);
-  if (!file.flush())
-    throw app::usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
-}
-
-void write_file(const std::string& path, std::string_view text) {
-  write_file(path, [&](std::ostream& out) { out << text; });
-}
-
 void write_history(const history::operations& operations, const std::string& path) {
-  write_file(path, [&](std::ostream& out) { history::write(operations, out); });
+  app::write_file(path, [&](std::ostream& out) { history::write(operations, out); });
 }
 
 std::string write_failure_trace(const trace::ring_sink& buffer, const trace::header& header,
@@ -96,18 +85,15 @@ void require_writable_parent(const std::string& file) {
     throw app::usage_error(fmt::format("{}: {}", file, std::strerror(errno)));
 }
 
-void require_writable(const std::string& file) {
-  if (!file.empty() && !std::ofstream(file, std::ios::app))
-    throw app::usage_error(fmt::format("{}: {}", file, std::strerror(errno)));
-}
-
 void write_html_report(std::vector<trace::recording> files, const std::string& report_path,
                        const web::annotations& notes) {
-  try {
-    web::write(trace::timeline(std::move(files)), report_path, notes);
-  } catch (const std::runtime_error& error) {
-    throw app::usage_error(error.what());
-  }
+  std::vector<std::string> sources;
+  for (const auto& file : files)
+    sources.push_back(file.path);
+  const trace::timeline timeline(std::move(files));
+  app::write_file(
+      report_path, [&](std::ostream& out) { web::write(timeline, out, web::default_check_time, notes); },
+      sources);
 }
 
 void write_html_report(const std::string& text, const std::string& name, const std::string& report_path,
@@ -119,6 +105,8 @@ void write_html_report(const std::string& text, const std::string& name, const s
 
 std::string write_html_report_for(const std::string& trace) {
   auto report_path = std::filesystem::path(trace).replace_extension(".html").string();
+  if (report_path == trace)
+    report_path += ".html";
   write_html_report(app::read_file(trace), trace, report_path);
   return report_path;
 }

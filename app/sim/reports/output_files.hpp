@@ -3,12 +3,11 @@
 
 #include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
+#include "app/output_file.hpp"
 #include "app/web/report/page.hpp"
 #include "testkit/check/history/history.hpp"
 
 #include <cstdint>
-#include <functional>
-#include <iosfwd>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,9 +35,7 @@ inline constexpr std::size_t max_failure_reports = 10;
 /// needed.
 void remove_replica_traces(const std::string& trace, bool are_names_needed);
 
-/// These replace the file, and throw usage_error on a write error.
-void write_file(const std::string& path, const std::function<void(std::ostream&)>& fill);
-void write_file(const std::string& path, std::string_view text);
+/// Throws usage_error on a write error.
 void write_history(const history::operations& operations, const std::string& path);
 
 /// Writes the buffer to the temporary directory and returns the path, which contains the seed and the process
@@ -49,11 +46,7 @@ std::string write_failure_trace(const trace::ring_sink& buffer, const trace::hea
 /// Flushes the file. Throws usage_error if any write failed.
 void flush_or_throw(trace::file_sink& file);
 
-/// Throws usage_error if the file cannot be opened for writing, so that a bad path fails before the run.
-/// Ignores an empty path.
-void require_writable(const std::string& file);
-
-/// Like require_writable, but checks only the parent directory and does not create the file.
+/// Throws usage_error if no file can be created beside this one. Ignores an empty path.
 void require_writable_parent(const std::string& file);
 
 /// Throws usage_error if `file` is "-", because stdout carries the results. `kind` names the output in the
@@ -61,7 +54,7 @@ void require_writable_parent(const std::string& file);
 void reject_stdout(const std::string& file, std::string_view kind);
 
 /// Renders the trace in `text` as an HTML report. Throws usage_error on a write error.
-/// @param name  trace name shown in the report
+/// @param name  is shown in the report. If it is the trace's path, the report is as private as that file
 void write_html_report(const std::string& text, const std::string& name, const std::string& report_path,
                        const web::annotations& notes = {});
 

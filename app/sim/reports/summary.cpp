@@ -99,12 +99,22 @@ std::string format_row(const scenario_summary& row, int width, bool colour) {
                      tiers ? std::to_string(sum_of(*tiers)) : "-");
 }
 
+/// A line that counts the inconclusive runs; empty if there are none.
+std::string format_inconclusive(const std::vector<run_result>& results) {
+  const auto count = std::ranges::count_if(results, &course::verdict::is_inconclusive, &run_result::verdict);
+  return count == 0
+             ? ""
+             : fmt::format("unknown: {} of {} did not fail, but left something untested; see the warnings\n",
+                           count, app::pluralize(results.size(), "run"));
+}
+
 std::string format_verdict(const std::vector<run_result>& results, bool colour) {
   const auto failed = std::ranges::count_if(results, [](const auto& run) { return !run.verdict.passed(); });
   const auto runs = app::pluralize(results.size(), "run");
-  return (failed == 0 ? colourize(runs + " passed", green, colour)
-                      : colourize(fmt::format("{} of {} failed", failed, runs), red, colour)) +
-         '\n';
+  const auto inconclusive = format_inconclusive(results);
+  if (failed > 0)
+    return colourize(fmt::format("{} of {} failed", failed, runs), red, colour) + '\n' + inconclusive;
+  return inconclusive.empty() ? colourize(runs + " passed", green, colour) + '\n' : inconclusive;
 }
 
 } // namespace
@@ -240,7 +250,8 @@ std::string format_chaos_summary(const std::vector<run_result>& results) {
   return fmt::format(
       "{}{} from seed {}: {} failed\n{} of {} requests answered; {} messages in {:.0f} s\nevents: {}\n{}",
       warnings, app::pluralize(results.size(), "run"), results.front().plan.seed, failed, answered, requests,
-      messages, in_seconds(elapsed), counts.empty() ? "none" : counts, format_hash(results));
+      messages, in_seconds(elapsed), counts.empty() ? "none" : counts,
+      format_hash(results) + format_inconclusive(results));
 }
 
 std::string format_problems(const std::vector<run_result>& results, bool colour, bool is_verbose) {

@@ -234,8 +234,13 @@ class process_run final : process_listener {
                              start_ + stats.elapsed};
     auto analysis =
         settings_.checks_rules ? analyze(recording_, scenario_, stats, settings_) : diagnosis::analysis();
-    if (const auto forbidden = diagnosis::rule_named(scenario_.fails_on);
-        forbidden && analysis.find(*forbidden)) {
+    const auto forbidden = diagnosis::rule_named(scenario_.fails_on);
+    if (forbidden && analysis.unchecked.contains(*forbidden)) {
+      stats.untested.push_back(fmt::format("{} was not checked, because {}", scenario_.fails_on,
+                                           analysis.unchecked.at(*forbidden)));
+      stats.warnings.push_back(stats.untested.back());
+    }
+    if (forbidden && analysis.find(*forbidden)) {
       stats.first_failure = as_failure(*analysis.find(*forbidden), start_);
       stats.violations.push_back(to_string(*stats.first_failure));
       analysis.causes = {*forbidden};
@@ -312,9 +317,11 @@ diagnosis::analysis analyze(const run_recording& recording, const course::scenar
   }
   auto run = recording.to_transcript(scenario.replicas);
   run.must_stop = [&] { return analysis_must_stop(settings.stop_fd); };
-  return diagnosis::analyze(
-      run, settings.recognizes_protocol ? diagnosis::recognize({&run}, settings.protocol) : settings.protocol,
-      scenario, stats);
+  const auto known =
+      settings.recognizes_protocol ? diagnosis::recognize({&run}, settings.protocol) : settings.protocol;
+  if (settings.protocol_check)
+    settings.protocol_check->add(run, known);
+  return diagnosis::analyze(run, known, scenario, stats);
 }
 
 std::optional<process_outcome> run_processes(const run_plan& plan, const process_settings& settings,

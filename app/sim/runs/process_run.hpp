@@ -6,6 +6,7 @@
 #include "app/sim/runs/run_result.hpp"
 #include "app/sim/system/watchdog.hpp"
 #include "testkit/course/shrink.hpp"
+#include "testkit/diagnosis/protocol_check.hpp"
 
 #include <functional>
 #include <optional>
@@ -30,8 +31,9 @@ struct process_settings {
   /// See course::simulation_options::adversary.
   std::function<std::unique_ptr<course::adversary>()> make_adversary = {};
   diagnosis::protocol protocol = {};
-  bool recognizes_protocol = true; ///< whether each run completes `protocol` for itself
-  bool checks_rules = true;        ///< if not, the caller calls `analyze` once it knows the protocol
+  diagnosis::protocol_check* protocol_check = nullptr; ///< if set, it gets each run that is analyzed
+  bool recognizes_protocol = true;                     ///< whether each run completes `protocol` for itself
+  bool checks_rules = true; ///< if not, the caller calls `analyze` once it knows the protocol
 };
 
 struct process_outcome {

@@ -61,7 +61,8 @@ struct run_result {
 struct run_results {
   std::vector<run_result> results; ///< in plan order; interrupted runs are omitted
   std::size_t planned = 0;
-  bool stopped = false; ///< by a signal
+  bool stopped = false;                ///< by a signal
+  std::vector<std::string> untested{}; ///< what all runs together should have tested, but have not
 };
 
 /// Grades a run and reduces its latency samples to percentiles.

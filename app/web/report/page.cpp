@@ -7,15 +7,13 @@
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/client_attempts.hpp"
-#include "testkit/check/trace/client_history.hpp"
+#include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <fmt/format.h>
-#include <fstream>
+#include <ostream>
 
 namespace troupe::web {
 
@@ -35,9 +33,18 @@ struct verdict {
 
 void check_history(const trace::timeline& timeline, std::chrono::nanoseconds limit, verdict& outcome) {
   const auto observed = trace::history_of(timeline);
-  const auto mark_incomplete = [&outcome] {
-    if (outcome.state == "ok")
-      outcome.summary += "; replies not checked: the trace is incomplete";
+  const auto mark_unchecked = [&outcome](const std::string& reason) {
+    if (outcome.state != "ok")
+      return;
+    outcome.state = "unknown";
+    outcome.summary += "; replies not checked: " + reason;
+  };
+  const auto mark_incomplete = [&] { mark_unchecked("the trace is incomplete"); };
+  const auto mark_if_vacuous = [&] {
+    if (!trace::find_damage(timeline).empty())
+      mark_incomplete();
+    else if (!trace::has_success(observed))
+      mark_unchecked("no operation succeeded");
   };
   if (observed.is_truncated || trace::find_mid_run_start(timeline) ||
       !trace::missing_members(timeline.files()).empty())
@@ -45,11 +52,8 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   const auto [mismatches, unknown_reason] = observed.has_other_commands && !observed.has_log_gaps
                                                 ? trace::replay_log(timeline, observed)
                                                 : trace::replay_result();
-  if (!unknown_reason.empty()) {
-    if (outcome.state == "ok")
-      outcome.summary += "; replies not checked: " + unknown_reason;
-    return;
-  }
+  if (!unknown_reason.empty())
+    return mark_unchecked(unknown_reason);
   if (!mismatches.empty()) {
     outcome.state = "violation";
     outcome.summary = mismatches.front();
@@ -59,8 +63,7 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
     return mark_incomplete();
   if (observed.has_other_commands ||
       !history::find_order_violation(observed.operations, observed.writes_in_log)) {
-    if (std::ranges::any_of(timeline.files(), [](const auto& file) { return !file.parse_error.empty(); }))
-      return mark_incomplete();
+    mark_if_vacuous();
     if (outcome.state == "ok")
       outcome.summary += fmt::format(", {} operations linearizable",
                                      std::max(observed.observations.size(), observed.operations.size()));
@@ -83,6 +86,8 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   } else if (outcome.state == "ok" && result.verdict == history::verdict::unknown) {
     outcome.state = "unknown";
     outcome.summary += fmt::format("; linearizability unknown: {}", result.unknown_reason);
+  } else {
+    mark_if_vacuous();
   }
 }
 
@@ -229,7 +234,10 @@ void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nano
   require(placeholder != page.npos, "the HTML template has no trace placeholder");
   auto data = make_tables(timeline);
   auto outcome = check_run(timeline, data.is_foreign, limit);
-  if (outcome.state == "ok" && (!notes.findings.empty() || notes.grades.size() > 1)) {
+  if (outcome.state == "ok" && !notes.doubt.empty()) {
+    outcome.state = "unknown";
+    outcome.summary = "inconclusive: " + notes.doubt;
+  } else if (outcome.state == "ok" && (!notes.findings.empty() || notes.grades.size() > 1)) {
     outcome.state = "unknown";
     outcome.summary = "passed, but see the findings and the grades";
   }
@@ -242,14 +250,6 @@ void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nano
   write_tables(out, format_header(data, timeline, outcome, chunks, notes), data);
   write_contents(out, timeline);
   out << page.substr(placeholder + trace_placeholder.size());
-}
-
-void write(const trace::timeline& timeline, const std::string& path, const annotations& notes) {
-  std::ofstream file(path, std::ios::binary);
-  if (file)
-    write(timeline, file, default_check_time, notes);
-  if (!file || !file.flush())
-    throw std::runtime_error(fmt::format("{}: {}", path, std::strerror(errno)));
 }
 
 } // namespace troupe::web

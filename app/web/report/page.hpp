@@ -16,6 +16,7 @@ struct annotations {
   std::vector<std::string> grades{};   ///< the counts and tiers, and then the explanation of each bad one
   std::vector<trace::fact> findings{}; ///< broken rules, and their evidence
   std::string source{};                ///< the source lines behind a finding
+  std::string doubt{};                 ///< why the run is inconclusive; empty if it is not
 };
 
 inline constexpr std::chrono::seconds default_check_time{10};
@@ -24,9 +25,6 @@ inline constexpr std::chrono::seconds default_check_time{10};
 /// @param limit  time limit of the linearizability check
 void write(const trace::timeline& timeline, std::ostream& out,
            std::chrono::nanoseconds limit = default_check_time, const annotations& notes = {});
-
-/// Writes the report to a file. Throws std::runtime_error with a one-line message containing the path.
-void write(const trace::timeline& timeline, const std::string& path, const annotations& notes = {});
 
 /// The HTML template built from app/web/. Contains `trace_placeholder` exactly once.
 std::string_view viewer();

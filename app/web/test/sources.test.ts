@@ -122,13 +122,14 @@ async function readAll(files: string) {
 }
 type Reading = Awaited<ReturnType<typeof readAll>>;
 
-function checkPut({ files, page, events, shown }: Reading): void {
+function checkPut({ files, page, events, shown }: Reading, source: Source): void {
   const put = page.operations.all.find((op) => op.kind === "SET" && op.outcome === Outcome.ok)!;
   const mid = put.mids.at(-1)!;
   assert.match(shown, new RegExp(`type=client_ok id={client=${put.client} MID=${mid}}`));
   assert.match(shell(`troupe-trace explain --verbose ${mid} ${files}`), /causal path to client_ok/);
   assert.ok(events.some((e) => e.name === "send_reply client_ok" && e.args.content.reply.id.MID === mid));
-  assert.ok(shell(`troupe-trace export --to history ${files} | tee history`).includes(`"${put.value}"`));
+  if (source.isIncomplete) shell(`troupe-trace export --to history ${files}`, [2]);
+  else assert.ok(shell(`troupe-trace export --to history ${files} | tee history`).includes(`"${put.value}"`));
 }
 
 function checkRedirect({ files, page, events, shown }: Reading): void {
@@ -164,7 +165,7 @@ async function checkDeadLeader({ files, page, events }: Reading): Promise<void> 
 for (const [name, source] of Object.entries(sources))
   test(`all tools agree on a trace of ${name}`, async () => {
     const reading = await readAll(source.record());
-    checkPut(reading);
+    checkPut(reading, source);
     if (!source.lacksRedirects) checkRedirect(reading);
     if (source.isUndisturbed) {
       assert.equal(reading.shown.match(/ exit: the node was destroyed/g)!.length, 3);

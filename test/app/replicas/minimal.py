@@ -17,7 +17,7 @@ sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
 
 
 def send(to, kind, **fields):
-    message = {"src": me, "dst": to, "leader": leader, "type": kind, **fields}
+    message = {"src": me, "dst": to, "leader": "FFFF" if defect == "names-no-leader" else leader, "type": kind, **fields}
     sock.sendto(json.dumps(message).encode(), ("127.0.0.1", port))
 
 
@@ -28,7 +28,7 @@ started = time.time()
 while True:
     m = json.loads(sock.recv(65535))
     messages += 1
-    if defect == "mute":
+    if defect == "mute" or (defect == "ignores-gets" and m["type"] == "get"):
         continue
     if defect == "hesitates" and time.time() < started + 2.5:
         send(m["src"], "fail", MID=m["MID"])
@@ -51,7 +51,7 @@ while True:
         send("FFFF", "hello")
     if m["type"] == "copy":
         values[m["key"]] = m["value"]
-    elif leader != me:
+    elif leader != me and defect != "names-no-leader":
         send(m["src"], "redirect", MID=m["MID"])
     elif m["type"] == "get":
         send(m["src"], "ok", MID=m["MID"], value=values.get(m["key"], ""))

@@ -191,7 +191,8 @@ TEST_CASE("report: full Raft states are reconstructed from deltas") {
 }
 
 TEST_CASE("report: retries with different MIDs form one operation") {
-  const auto report = report_of(sample_trace("v"));
+  const auto report = report_of(sample_trace("v") + R"({"event":"end","id":11,"at":1000030000})"
+                                                    "\n");
   CHECK(report.texts("op_kind") == std::vector<std::string>{"SET", "GET"});
   CHECK(report.texts("mid_text") == std::vector<std::string>{"A", "B", "C"});
   CHECK(report.columns.at("mid_operation") == numbers{0, 1, 1});
@@ -258,10 +259,10 @@ TEST_CASE("report: replies are not checked if the trace is incomplete") {
   partial_header.members = {{1}, {2}};
   const auto snapshot_line =
       line(12, 0, "0002", "raft", "router", "install_snapshot", R"({"snapshot":{"last_index":7}})");
-  for (const auto& report :
-       {report_of(sample_trace("w"), partial_header), report_of(sample_trace("w") + snapshot_line)}) {
+  for (const auto& report : {report_of(sample_trace("w"), partial_header),
+                             report_of(sample_trace("w") + snapshot_line), report_of(sample_trace("v"))}) {
     CHECK(report.columns.at("op_highlight") == numbers{0, 0});
-    CHECK(report.header["verdict"]["state"].GetString() == std::string("ok"));
+    CHECK(report.header["verdict"]["state"].GetString() == std::string("unknown"));
     CHECK(std::string(report.header["verdict"]["summary"].GetString()).find("replies not checked") !=
           std::string::npos);
   }

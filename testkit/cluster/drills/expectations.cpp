@@ -228,7 +228,20 @@ std::optional<failure> runner::verify_final_state() {
   return find_unexpected(cluster_.verify(), drill_.statements.empty() ? end : drill_.statements.back());
 }
 
-// ---- entry point
+bool runner::has_successful_request() const {
+  return std::ranges::any_of(cluster_.requests(),
+                             [](const auto& request) { return request.replied_at.has_value(); });
+}
+
+// ---- entry points
+
+bool is_inconclusive(const parsed_drill& parsed) {
+  if (std::ranges::any_of(parsed.statements,
+                          [](const statement& stmt) { return stmt.text.starts_with("expect"); }))
+    return false;
+  runner played(parsed, {});
+  return !played.run_drill() && !played.has_successful_request();
+}
 
 std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger,
                                  trace::recorder* recorder) {

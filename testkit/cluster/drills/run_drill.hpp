@@ -59,4 +59,8 @@ struct run_options {
 std::optional<failure> run_drill(const parsed_drill& parsed, const event_logger& logger = nullptr,
                                  trace::recorder* recorder = nullptr);
 
+/// Whether the drill has neither an expectation nor a request that succeeds, so that its passing says
+/// nothing. It may run the drill.
+bool is_inconclusive(const parsed_drill& parsed);
+
 } // namespace troupe::testkit::drills

@@ -29,6 +29,7 @@ class runner {
   runner& operator=(const runner&) = delete;
 
   std::optional<failure> run_drill();
+  bool has_successful_request() const;
   void report_first_moment() { report_moment({}); }
   /// Runs one statement. A violated invariant does not fail it.
   std::optional<failure> run_statement(const statement& stmt);

@@ -1,0 +1,20 @@
+#pragma once
+// Tells whether a trace has enough of its run for a verdict on the replies.
+
+#include "testkit/check/trace/client_history.hpp"
+
+#include <string>
+
+namespace troupe::trace {
+
+/// Whether any request has succeeded. If none has, any store would pass.
+bool has_success(const client_history& clients);
+
+/// Says which file is damaged or cut off; empty if none is. The file of a single process may lack its end
+/// record, because processes get killed.
+std::string find_damage(const timeline& timeline);
+
+/// Says why the trace may lack client operations of its run; empty if it has them all.
+std::string find_gap(const timeline& timeline);
+
+} // namespace troupe::trace
