@@ -1,6 +1,7 @@
 #include "actors/disk/retention.hpp"
 
 #include "actors/disk/record.hpp"
+#include "actors/disk/volume_space.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -123,8 +124,8 @@ bool prune_history(const std::filesystem::path& data_dir, const retention_option
   auto bytes = total_bytes(files);
   std::error_code error;
   auto max_bytes = options.max_bytes ? *options.max_bytes : default_history_bytes(data_dir);
-  if (const auto space = std::filesystem::space(data_dir, error); !error) {
-    const std::uint64_t room = bytes + space.available;
+  if (const auto space = volume_space(data_dir)) {
+    const std::uint64_t room = bytes + space->available;
     max_bytes = std::min({max_bytes, room / 2, room - std::min(room, reserve_bytes(data_dir, options))});
   }
   bool was_cut_short = false;

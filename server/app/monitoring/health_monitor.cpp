@@ -1,11 +1,10 @@
 #include "server/app/monitoring/health_monitor.hpp"
 
+#include "actors/disk/volume_space.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/server_state.hpp"
 
 #include <fmt/format.h>
-
-#include <filesystem>
 
 namespace troupe::app {
 
@@ -60,11 +59,10 @@ void health_monitor::on_status(resp::server_state& clients) {
 }
 
 void health_monitor::check_environment(const credentials& files) {
-  std::error_code error;
-  const auto space = std::filesystem::space(data_dir_, error); // may block, so without the lock
+  const auto space = disk::volume_space(data_dir_); // may block, so without the lock
   const std::lock_guard lock(mutex_);
-  if (!error && space.capacity > 0) {
-    metrics_.disk = resp::health_metrics::disk_space{space.available, space.capacity};
+  if (space) {
+    metrics_.disk = resp::health_metrics::disk_space{space->available, space->capacity};
     check_disk_space();
   }
   metrics_.is_reload_successful = !files.has_failed();

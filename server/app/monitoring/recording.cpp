@@ -1,12 +1,12 @@
 #include "server/app/monitoring/recording.hpp"
 
+#include "actors/disk/volume_space.hpp"
 #include "actors/trace/real_clock.hpp"
 
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <utility>
 
 namespace troupe::app {
@@ -40,9 +40,8 @@ std::string recording::check_preconditions() const {
     return "a trace is already in progress";
   if (directory_.empty())
     return "no data directory to write the trace to";
-  std::error_code error;
-  const auto space = std::filesystem::space(directory_, error);
-  return error || space.available < min_free_bytes ? "less than 256 MB of free disk space" : "";
+  const auto space = disk::volume_space(directory_);
+  return space && space->available < min_free_bytes ? "less than 256 MB of free disk space" : "";
 }
 
 void recording::start(duration length, trace::header header, const member_names& names,
