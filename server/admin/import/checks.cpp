@@ -5,6 +5,7 @@
 #include "server/admin/import/server_group.hpp"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include <filesystem>
 
@@ -47,32 +48,77 @@ target_contents inspect_target(admin_client& node) {
   return {has_functions, !node.databases().empty()};
 }
 
-/// Under the default names of Redis 7 and of earlier versions.
-bool has_later_append_only_file(const std::filesystem::path& dump) {
-  std::error_code ignored; // a missing file has the earliest time
-  auto latest = std::filesystem::last_write_time(dump.parent_path() / "appendonly.aof", ignored);
-  for (const auto& file : std::filesystem::directory_iterator(dump.parent_path() / "appendonlydir", ignored))
-    latest = std::max(latest, file.last_write_time(ignored));
-  return latest > std::filesystem::last_write_time(dump, ignored);
+/// The extension is that of Redis's default name, and of nearly every other one.
+bool is_append_only_file(const std::filesystem::path& path) { return path.extension() == ".aof"; }
+
+/// Whether the name is one that Redis 7 gives to a file in its `appenddirname`.
+bool is_append_only_part(std::string_view name) {
+  return name.ends_with(".base.rdb") || name.ends_with(".base.aof") || name.ends_with(".incr.aof") ||
+         name.ends_with(".aof.manifest");
+}
+
+std::vector<std::filesystem::path> append_only_files_in(const std::filesystem::path& directory) {
+  std::vector<std::filesystem::path> files;
+  std::error_code ignored; // most entries are no directory
+  for (const auto& entry : std::filesystem::directory_iterator(directory, ignored)) {
+    const bool has_default_name = entry.path().filename() == "appendonlydir";
+    std::error_code error;
+    for (const auto& inner : std::filesystem::directory_iterator(entry, error))
+      if (has_default_name || is_append_only_part(inner.path().native()))
+        files.push_back(inner);
+    // What cannot be listed has at least the time of its last rewrite.
+    if (is_append_only_file(entry) || is_append_only_part(entry.path().native()) ||
+        (has_default_name && error))
+      files.push_back(entry);
+  }
+  return files;
+}
+
+/// Unix time of the file's last change, in nanoseconds; nullopt if it is not a file or a directory.
+std::optional<std::chrono::nanoseconds> modified_at(const std::filesystem::path& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0 || !(S_ISREG(info.st_mode) || S_ISDIR(info.st_mode)))
+    return std::nullopt;
+  return std::chrono::seconds(info.st_mtim.tv_sec) + std::chrono::nanoseconds(info.st_mtim.tv_nsec);
+}
+
+/// A dump lacks the writes that arrive while it is saved, and copying it changes the file's time. So the time
+/// in the dump counts too.
+void refuse_outdated_dump(const snapshot& dump) {
+  auto saved_at = modified_at(dump.name);
+  if (!saved_at) // a pipe has nothing beside it
+    return;
+  auto files = append_only_files_in(std::filesystem::absolute(dump.name).parent_path());
+  if (std::filesystem::is_symlink(dump.name))
+    std::ranges::copy(append_only_files_in(std::filesystem::canonical(dump.name).parent_path()),
+                      std::back_inserter(files));
+  if (const auto second = dump.creation_time();
+      second && *second < std::chrono::floor<std::chrono::seconds>(*saved_at))
+    saved_at = *second + std::chrono::seconds(1);
+  for (const auto& file : files)
+    if (std::error_code ignored;
+        modified_at(file) >= saved_at && !std::filesystem::equivalent(file, dump.name, ignored))
+      throw app::usage_error(fmt::format(
+          "{} may lack writes, because the append-only file {} is not older. To include them, {}. "
+          "To use only the dump, add --ignore-aof",
+          dump.name, file.string(), append_only_advice));
 }
 
 } // namespace
 
 /// A replica of Valkey can make its master's snapshot the base of its append-only files. Only the name says
 /// so.
-dataset open_file(const std::string& path) {
+dataset open_file(const std::string& path, bool ignores_aof) {
   if (std::filesystem::is_directory(path))
     throw app::usage_error(fmt::format("{} is a directory: expected an RDB file. For append-only files, {}",
                                        path, append_only_advice));
-  if (path.ends_with(".base.rdb") || path.ends_with(".base.aof") || path.ends_with(".incr.aof") ||
-      path.ends_with(".aof.manifest"))
+  if (is_append_only_part(path))
     throw app::usage_error(
         fmt::format("{} is only one file of an append-only directory: {}", path, append_only_advice));
   dataset result{path};
   result.parts.push_back({path, spool_file::open(path)});
-  if (has_later_append_only_file(path))
-    announce(fmt::format("Warning: the append-only files beside {} are newer. To include their writes, {}.",
-                         path, append_only_advice));
+  if (!ignores_aof)
+    refuse_outdated_dump(result.parts.front());
   return result;
 }
 
@@ -84,6 +130,16 @@ void check_distinct(const endpoint& source, const endpoint& target) {
     if (target_ids.contains(id))
       throw app::usage_error(fmt::format("{} and {} are the same store: specify the target with --to",
                                          source.address, target.address));
+}
+
+void check_distinct_processes(const endpoint& source, const endpoint& target) {
+  const auto process_of = [](const endpoint& server) { // the nodes of a Troupe can share a run_id
+    const auto info = admin_client(server).call({"INFO"}).text;
+    return find_info_field(info, "run_id") + find_info_field(info, "raft_node_id");
+  };
+  if (const auto id = process_of(source); !id.empty() && id == process_of(target))
+    throw app::usage_error(fmt::format("{} and {} are the same server, so there is nothing to compare",
+                                       source.address, target.address));
 }
 
 void check_target(const endpoint& target, bool must_be_empty) {

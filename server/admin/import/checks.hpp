@@ -5,13 +5,16 @@
 
 namespace troupe::admin {
 
-/// Opens an RDB file, and warns if the files beside it have later writes.
-dataset open_file(const std::string& path);
+/// Opens an RDB file. Refuses it if an append-only file beside it may have later writes, unless it
+/// `ignores_aof`.
+dataset open_file(const std::string& path, bool ignores_aof);
 
 /// Refuses a Sentinel.
 void check_source(const endpoint& source);
 /// Refuses a source that is the target under another address.
 void check_distinct(const endpoint& source, const endpoint& target);
+/// Refuses to compare a process with itself. Two nodes of one cluster can be compared.
+void check_distinct_processes(const endpoint& source, const endpoint& target);
 
 /// Refuses a Sentinel, and a target with keys or functions if it `must_be_empty`.
 void check_target(const endpoint& target, bool must_be_empty);

@@ -28,9 +28,10 @@ enum class existing_data : unsigned char { reject, remove, keep };
 struct import_options {
   endpoint target;
   existing_data existing = existing_data::reject;
-  bool follow = false;  ///< apply the source's writes until SIGINT or SIGTERM
-  bool scan = false;    ///< do not attach as a replica
-  slot_list slots = {}; ///< unless it is empty, copy only their keys. Precondition then: !follow
+  bool follow = false;            ///< apply the source's writes until SIGINT or SIGTERM
+  bool scan = false;              ///< do not attach as a replica
+  slot_list slots = {};           ///< unless it is empty, copy only their keys. Precondition then: !follow
+  bool accepts_one_shard = false; ///< a file may come from one master of a cluster
 };
 
 // ---- signals
@@ -109,10 +110,10 @@ class import_run {
 
   bool from_file(dataset file) {
     select_slots(file);
-    if (check(file.parts.front(), nullptr).is_from_cluster)
-      announce(
-          fmt::format("Warning: {} was saved by one node of a Redis Cluster, and has only the keys of its "
-                      "slots. Import the files of the other masters with --add.",
+    if (check(file.parts.front(), nullptr).is_from_cluster && !options_.accepts_one_shard)
+      throw app::usage_error(
+          fmt::format("{} was saved by one node of a Redis Cluster, and has only the keys of its slots. "
+                      "Import the file of each master with --add, or only this one with --one-shard",
                       file.name));
     load(file);
     return finish(run_optional("verify the copy", [&] { return verify(file); }));
@@ -364,9 +365,12 @@ bool import_server(const endpoint& source, const import_options& options) {
 
 constexpr const char* one_shard_help = "read only the node SOURCE, instead of all shards of its cluster";
 
+constexpr const char* ignore_aof_help =
+    "use an RDB file although an append-only file beside it may have later writes";
+
 struct import_arguments {
   location_arguments source, target;
-  bool replace = false, add = false, follow = false, scan = false;
+  bool replace = false, add = false, follow = false, scan = false, ignores_aof = false;
   std::vector<std::string> slots;
 };
 
@@ -386,13 +390,17 @@ bool run_import(const import_arguments& arguments) {
   const auto existing = arguments.replace ? existing_data::remove
                         : arguments.add   ? existing_data::keep
                                           : existing_data::reject;
-  const import_options options{arguments.target.server(), existing, arguments.follow, arguments.scan,
-                               parse_slot_arguments(arguments.slots)};
+  const import_options options{arguments.target.server(),
+                               existing,
+                               arguments.follow,
+                               arguments.scan,
+                               parse_slot_arguments(arguments.slots),
+                               arguments.add || arguments.source.is_one_shard};
   if (!arguments.source.is_path())
     return import_server(arguments.source.server(), options);
   if (arguments.follow || arguments.scan)
     throw app::usage_error("--follow and --scan need a running source: expected HOST:PORT");
-  return import_file(open_file(arguments.source.name), options);
+  return import_file(open_file(arguments.source.name, arguments.ignores_aof), options);
 }
 
 void add_import(CLI::App& app, int& status) {
@@ -425,30 +433,46 @@ void add_import(CLI::App& app, int& status) {
       ->allow_extra_args(false)
       ->excludes(follow)
       ->excludes(replace);
+  command->add_flag("--ignore-aof", arguments->ignores_aof, ignore_aof_help);
   add_one_shard_option(*command, arguments->source, one_shard_help);
   add_login_options(*command, arguments->target, "", "the target");
   add_login_options(*command, arguments->source, "from-", "the source");
   command->callback([arguments, &status] { status = run_import(*arguments) ? 0 : 1; });
 }
 
-dataset snapshot_of(const location_arguments& location) {
-  return location.is_path() ? open_file(location.name) : take_dataset(location.server(), take_snapshot);
+struct compare_arguments {
+  location_arguments source, target;
+  bool ignores_aof = false;
+};
+
+/// Call it once for each location: its password may come from a pipe.
+std::optional<endpoint> server_at(const location_arguments& location) {
+  return location.is_path() ? std::nullopt : std::optional(location.server());
+}
+
+bool run_compare(const compare_arguments& arguments) {
+  const auto source = server_at(arguments.source), target = server_at(arguments.target);
+  if (source && target)
+    check_distinct_processes(*source, *target);
+  const auto read = [&arguments](const std::optional<endpoint>& server, const std::string& path) {
+    return server ? take_dataset(*server, take_snapshot) : open_file(path, arguments.ignores_aof);
+  };
+  const auto expected = read(source, arguments.source.name);
+  return compare_snapshots(expected, read(target, arguments.target.name), extra_data::differs);
 }
 
 void add_compare(CLI::App& app, int& status) {
-  const auto sides = std::make_shared<std::pair<location_arguments, location_arguments>>();
+  const auto sides = std::make_shared<compare_arguments>();
   auto* command = app.add_subcommand(
       "compare", "Compares the keys and functions of two RDB files or servers of any kind");
   command->footer("Exit status: 0 if they are equal, 1 if not, 2 on error.");
-  command->add_option("SOURCE", sides->first.name, "an RDB file, or HOST:PORT of a server")->required();
-  command->add_option("TARGET", sides->second.name, "an RDB file, or HOST:PORT of a server")->required();
-  add_one_shard_option(*command, sides->first, one_shard_help);
-  add_login_options(*command, sides->second, "", "the target");
-  add_login_options(*command, sides->first, "from-", "the source");
-  command->callback([sides, &status] {
-    const auto source = snapshot_of(sides->first);
-    status = compare_snapshots(source, snapshot_of(sides->second), extra_data::differs) ? 0 : 1;
-  });
+  command->add_option("SOURCE", sides->source.name, "an RDB file, or HOST:PORT of a server")->required();
+  command->add_option("TARGET", sides->target.name, "an RDB file, or HOST:PORT of a server")->required();
+  command->add_flag("--ignore-aof", sides->ignores_aof, ignore_aof_help);
+  add_one_shard_option(*command, sides->source, one_shard_help);
+  add_login_options(*command, sides->target, "", "the target");
+  add_login_options(*command, sides->source, "from-", "the source");
+  command->callback([sides, &status] { status = run_compare(*sides) ? 0 : 1; });
 }
 
 } // namespace

@@ -208,6 +208,21 @@ snapshot_summary snapshot::read(std::string_view activity,
 
 bool snapshot::has_stream_counters() const { return !file.read(0).starts_with("REDIS000"); }
 
+std::optional<std::chrono::seconds> snapshot::creation_time() const {
+  const auto beginning = file.read(0);
+  std::string_view unread = beginning;
+  store::rdb::file_reader reader([&unread] { return std::exchange(unread, {}); });
+  try {
+    reader.next();
+  } catch (const std::runtime_error&) { // NOLINT(bugprone-empty-catch): the fields precede the first key
+  }
+  auto fields = reader.aux_fields();
+  const auto seconds = parse_unsigned(fields["ctime"]);
+  if (!seconds || *seconds > UINT32_MAX)
+    return std::nullopt;
+  return std::chrono::seconds(static_cast<std::int64_t>(*seconds));
+}
+
 dataset take_dataset(const endpoint& server, snapshot_method take) {
   dataset result{server.address};
   while_settled(server, [&](const server_group& group) {

@@ -7,6 +7,7 @@
 #include "server/admin/slot_coverage.hpp"
 #include "server/store/rdb/file_reader.hpp"
 
+#include <chrono>
 #include <functional>
 #include <optional>
 #include <set>
@@ -47,6 +48,8 @@ struct snapshot {
                         const std::function<void(const library_record&)>& on_library) const;
   /// Whether streams have `entries-added`, `max-deleted-entry-id` and `entries-read`, as since Redis 7.0.
   bool has_stream_counters() const;
+  /// The Unix time at which its server began to save it, rounded down. Nullopt if the file does not say.
+  std::optional<std::chrono::seconds> creation_time() const;
 };
 
 /// The data behind one address: a snapshot of each shard.

@@ -154,18 +154,68 @@ TEST_CASE("import: a part of an append-only log is refused") {
   check_import(fixture.run(fixture.write_file(end, std::string(40, 'f'))), 0, "Verified: 1 key");
 }
 
-TEST_CASE("import: a file that is known to be only a part of a store gets a warning") {
+TEST_CASE(
+    "import: a file that is known to be only one shard of a store is refused, unless that is asked for") {
   if (!has_redis())
     return;
   using namespace std::string_view_literals;
   import_fixture fixture;
   const auto dump = fixture.write_file("\xF4\x01\x01\x00"sv);
-  std::filesystem::last_write_time(dump, std::filesystem::last_write_time(dump) - std::chrono::hours(1));
-  std::filesystem::create_directory(fixture.directory / "appendonlydir");
-  std::ofstream(fixture.directory / "appendonlydir/appendonly.aof.1.incr.aof").flush();
-  const auto result = fixture.run(dump);
-  check_import(result, 0, "one node of a Redis Cluster");
-  check_import(result, 0, "the append-only files beside");
+  check_import(fixture.run(dump), 2, "one node of a Redis Cluster");
+  CHECK(fixture.call("DBSIZE") == ":0");
+  check_import(fixture.run(dump, "--one-shard"), 0, "Verified: 1 key");
+  check_import(fixture.run(dump, "--add"), 0, "Verified: 1 key");
+}
+
+TEST_CASE("import: a dump that is older than an append-only file is refused, unless that is asked for") {
+  if (!has_redis())
+    return;
+  using namespace std::chrono_literals;
+  import_fixture fixture;
+  const auto dump = fixture.write_file("");
+  const temp_directory elsewhere;
+  std::filesystem::create_symlink(dump, elsewhere / "link.rdb");
+  for (const auto* const name :
+       {"appendonly.aof", "appendonlydir/appendonly.aof.1.incr.aof", "6380.aof", "logs/mine.1.incr.aof"}) {
+    CAPTURE(name);
+    const std::filesystem::path log = fixture.directory / name;
+    std::filesystem::create_directories(log.parent_path());
+    std::ofstream(log) << "*1\r\n$8\r\nFLUSHALL\r\n";
+    std::filesystem::last_write_time(log, std::filesystem::last_write_time(dump) + 1s);
+    check_import(fixture.run(dump), 2, name);
+    check_import(fixture.run(elsewhere / "link.rdb"), 2, "add --ignore-aof");
+    CHECK(fixture.call("DBSIZE") == ":0");
+    check_import(fixture.run(dump, "--ignore-aof"), 0, "Verified: 1 key");
+    const auto compare = fmt::format("compare {} {}", dump, join_address(fixture.target));
+    check_import(run_admin_command(compare), 2, "add --ignore-aof");
+    check_import(run_admin_command(compare + " --ignore-aof"), 0, "Verified: 1 key");
+    std::filesystem::last_write_time(log, std::filesystem::last_write_time(dump) - 1s);
+    check_import(fixture.run(dump, "--replace"), 0, "Verified: 1 key");
+    REQUIRE(fixture.call("FLUSHALL") == "+OK");
+  }
+}
+
+TEST_CASE("import: an old dump is refused although copying has made its file the newest") {
+  if (!has_redis())
+    return;
+  using namespace std::literals;
+  import_fixture fixture;
+  const auto dump = fixture.directory.write("dump.rdb", "REDIS0012\xFA\x05"
+                                                        "ctime\x0A"
+                                                        "1700000000\x00\x01k\x01v\xFF\0\0\0\0\0\0\0\0"s);
+  const auto log = fixture.directory.write("appendonly.aof", "*1\r\n$8\r\nFLUSHALL\r\n");
+  std::filesystem::last_write_time(log, std::filesystem::last_write_time(dump) - 1s);
+  check_import(fixture.run(dump), 2, "add --ignore-aof");
+}
+
+TEST_CASE("compare: a server is not compared with itself, but with another node of its cluster") {
+  const three_node_cluster cluster;
+  const auto first = join_address(cluster.nodes[0]);
+  REQUIRE(redis_client(cluster.nodes[0].port()).call("SET k v") == "+OK");
+  check_import(run_admin_command(fmt::format("compare {} localhost:{}", first, cluster.nodes[0].port())), 2,
+               "the same server");
+  check_import(run_admin_command(fmt::format("compare {} {}", first, join_address(cluster.nodes[1]))), 0,
+               "Verified: 1 key");
 }
 
 TEST_CASE("import: the TTLs of KeyDB's members are reported as lost") {
