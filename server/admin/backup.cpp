@@ -12,6 +12,8 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+
 namespace troupe::admin {
 
 namespace {
@@ -67,7 +69,7 @@ void back_up_directory(const backup_arguments& arguments) {
 }
 
 void run_backup(const backup_arguments& arguments) {
-  require_empty_target(arguments.to);
+  require_safe_target(arguments.to, arguments.from.is_path() ? arguments.from.name : "");
   if (arguments.from.is_path())
     back_up_directory(arguments);
   else
@@ -105,7 +107,7 @@ void print_start_advice(const std::string& directory, const cluster::backup_head
 }
 
 void run_restore(const std::string& from, const std::string& to) {
-  require_empty_target(to);
+  require_safe_target(to, from);
   if (is_backup_set(from)) {
     print_set(restore_backup_set(from, to));
     fmt::print("Restored. Start the first node of each shard with --topology sharded --data {}/shard-N, and "
@@ -115,8 +117,7 @@ void run_restore(const std::string& from, const std::string& to) {
     return;
   }
   const auto source = verify_backup(from);
-  fmt::print("Restored the state up to {}.\n",
-             describe_backup(write_backup(source.manifest.header, *source.data, to)));
+  fmt::print("Restored the state up to {}.\n", describe_backup(restore_backup(source, to)));
   print_start_advice(to, source.manifest.header);
 }
 
@@ -165,11 +166,46 @@ void add_restore(CLI::App& app) {
   command->callback([paths] { run_restore(paths->first, paths->second); });
 }
 
+/// Whether it is a data directory or a backup.
+bool holds_log(const std::filesystem::path& directory) {
+  std::error_code ignored;
+  if (!std::filesystem::exists(directory / disk::identity_name, ignored))
+    return false;
+  const std::filesystem::directory_iterator entries(directory, ignored);
+  return std::any_of(begin(entries), end(entries), [](const auto& entry) {
+    return disk::segment_number(entry.path().filename().string()).has_value();
+  });
+}
+
+/// The directories that contain `path`, without symbolic links.
+std::vector<std::filesystem::path> ancestors_of(const std::string& path) {
+  std::vector<std::filesystem::path> ancestors;
+  std::error_code ignored; // using the path reports the error
+  auto next = std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
+  while (next.has_relative_path())
+    ancestors.push_back(next = next.parent_path());
+  return ancestors;
+}
+
 } // namespace
 
-void require_empty_target(const std::string& directory) {
-  if (!disk::is_absent_or_empty(directory))
-    throw app::usage_error(fmt::format("{} already exists and is not empty", directory));
+void require_safe_target(const std::string& target, const std::string& source) {
+  if (!disk::is_absent_or_empty(target))
+    throw app::usage_error(fmt::format("{} already exists and is not empty", target));
+  std::error_code ignored;
+  // A node would take a subdirectory for one of its own files, such as the manifest `backup`.
+  for (const auto& outer : ancestors_of(target))
+    if (holds_log(outer) || std::filesystem::equivalent(outer, source, ignored))
+      throw app::usage_error(
+          fmt::format("{} is inside {}, which is a data directory or a backup: choose a directory outside it",
+                      target, outer.string()));
+  if (source.empty())
+    return;
+  const auto leftover = target.substr(0, target.find_last_not_of('/') + 1) + ".unfinished-copy";
+  for (const auto& outer : ancestors_of(source + "/file"))
+    if (std::filesystem::equivalent(outer, leftover, ignored))
+      throw app::usage_error(
+          fmt::format("writing {} would delete {}: choose another name for one of them", target, source));
 }
 
 recovery::replayed_state::applying_hook report_crashes(const std::string& directory) {

@@ -6,7 +6,10 @@
 
 namespace troupe::admin {
 
-void require_empty_target(const std::string& directory);
+/// Refuses a target that is not empty, and one whose creation would change `source`, a data directory or a
+/// backup.
+/// @param source  empty if it is no directory
+void require_safe_target(const std::string& target, const std::string& source);
 
 /// Installs the crash report, which names the entry of this directory that the result was last told of.
 recovery::replayed_state::applying_hook report_crashes(const std::string& directory);

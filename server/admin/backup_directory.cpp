@@ -19,6 +19,23 @@ recovery::progress_hooks report_to(progress& lines) {
       }};
 }
 
+enum class copy_purpose : unsigned char { backup, restore };
+
+backup_manifest publish_copy(const cluster::backup_header& header, snapshot_writer& data,
+                             std::string directory, copy_purpose purpose) {
+  while (directory.size() > 1 && directory.ends_with('/'))
+    directory.pop_back();
+  backup_manifest manifest;
+  disk::publish_data_directory(directory, [&](const std::string& staging_dir) {
+    disk::output_directory files(staging_dir, disk::posix_file_system::access::exclusive);
+    progress lines;
+    manifest = recovery::write_backup(files, header, data, report_to(lines));
+    if (purpose == copy_purpose::restore)
+      disk::mark_restored(files);
+  });
+  return manifest;
+}
+
 } // namespace
 
 const slot_list* slots_of_backup(const cluster::backup_header& header) {
@@ -40,15 +57,11 @@ std::string describe_backup(const backup_manifest& manifest) {
 
 backup_manifest write_backup(const cluster::backup_header& header, snapshot_writer& data,
                              std::string directory) {
-  while (directory.size() > 1 && directory.ends_with('/'))
-    directory.pop_back();
-  backup_manifest manifest;
-  disk::publish_data_directory(directory, [&](const std::string& staging_dir) {
-    disk::output_directory files(staging_dir, disk::posix_file_system::access::exclusive);
-    progress lines;
-    manifest = recovery::write_backup(files, header, data, report_to(lines));
-  });
-  return manifest;
+  return publish_copy(header, data, std::move(directory), copy_purpose::backup);
+}
+
+backup_manifest restore_backup(const verified_backup& source, std::string directory) {
+  return publish_copy(source.manifest.header, *source.data, std::move(directory), copy_purpose::restore);
 }
 
 verified_backup verify_backup(const std::string& directory) {

@@ -26,6 +26,9 @@ std::string describe_backup(const backup_manifest& manifest);
 backup_manifest write_backup(const cluster::backup_header& header, snapshot_writer& data,
                              std::string directory);
 
+/// Like `write_backup`, but the result is a data directory, on which a server can start.
+backup_manifest restore_backup(const verified_backup& source, std::string directory);
+
 /// See `recovery::verify_backup`.
 verified_backup verify_backup(const std::string& directory);
 

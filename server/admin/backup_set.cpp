@@ -170,8 +170,7 @@ std::vector<backup_manifest> restore_backup_set(const std::string& from, const s
   std::vector<backup_manifest> manifests;
   publish_set(to, backups.size(), [&](const std::string& set) {
     for (const auto& backup : backups)
-      manifests.push_back(
-          write_backup(backup.manifest.header, *backup.data, shard_directory(set, manifests.size())));
+      manifests.push_back(restore_backup(backup, shard_directory(set, manifests.size())));
   });
   return manifests;
 }

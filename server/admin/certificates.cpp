@@ -136,19 +136,33 @@ std::string unique_ca_name() {
   return fmt::format("Troupe CA {:016x}", id);
 }
 
+/// Renewal replaces a certificate and its key. This program could not make those of another CA again.
+void refuse_foreign_certificate(const std::string& path, const certified_key& ca) {
+  const bio_ptr file(BIO_new_file(path.c_str(), "r"));
+  const certificate_ptr existing(file ? PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr) : nullptr);
+  const bool is_foreign = existing && X509_verify(existing.get(), ca.key.get()) != 1;
+  ERR_clear_error();
+  if (is_foreign)
+    throw app::usage_error(fmt::format(
+        "{} is from another CA, and is not replaced: move it and its key away, or use another directory",
+        path));
+}
+
 int make_certificates(const certificates_arguments& arguments) {
   disk::create_private_directories(arguments.directory);
   const auto files = net::certificate_files(arguments.directory, "ca");
   // Never replace an existing ca.pem, even if ca.key is missing: the key may be stored elsewhere.
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
   const auto ca = is_new ? issue_certificate(unique_ca_name(), nullptr) : read(files);
-  if (is_new)
-    write(ca, files);
   for (const auto& name : arguments.names) {
     if (name == "ca" || name.find_first_of("/,") != name.npos)
       throw app::usage_error(fmt::format("invalid node name: {}", name));
-    write(issue_certificate(name, &ca), net::certificate_files(arguments.directory, name));
+    refuse_foreign_certificate(net::certificate_files(arguments.directory, name).certificate, ca);
   }
+  if (is_new)
+    write(ca, files);
+  for (const auto& name : arguments.names)
+    write(issue_certificate(name, &ca), net::certificate_files(arguments.directory, name));
   fmt::print(
       "For peers, copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"
       "For clients (--tls-cert and --tls-key), use another directory than for peers, and so another CA: "

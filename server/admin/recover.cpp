@@ -187,7 +187,7 @@ void validate_recover_arguments(const recover_arguments& arguments) {
     return;
   if (arguments.to.empty())
     throw app::usage_error("TO is required, unless --dry-run is given");
-  require_empty_target(arguments.to);
+  require_safe_target(arguments.to, arguments.from);
 }
 
 /// A long history has more segments than the usual soft limit of 1,024.
@@ -260,8 +260,8 @@ void add_recover_command(CLI::App& app, int& status) {
   command->add_flag("--dry-run", arguments->is_dry_run,
                     "list all writes that would be left out, and write nothing");
   command->add_flag("--force", arguments->force, "use what is readable of a damaged directory");
-  command->footer("TO lacks that write and all later ones. It is a backup: use it with troupe-admin restore, "
-                  "and start no node on it. --retention decides how far back FROM reaches.");
+  command->footer("TO lacks that write and all later ones. It is a backup: use it with troupe-admin restore. "
+                  "--retention decides how far back FROM reaches.");
   command->callback([arguments, &status] { status = run_recover(*arguments); });
 }
 

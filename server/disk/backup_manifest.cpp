@@ -13,6 +13,8 @@ std::optional<backup_manifest> read_manifest(file_system& files) {
   return manifest;
 }
 
+void mark_restored(file_system& files) { replace_file(files, restored_file, ""); }
+
 std::string new_cluster_name(file_system& files) { return fmt::format("{:016x}", files.random_key()); }
 
 } // namespace troupe::disk

@@ -8,7 +8,7 @@
 
 namespace troupe::disk {
 
-/// Exists from before the log is created until a server first opens the directory.
+/// Exists from before the log is created. A restored directory has it too, until a server first opens that.
 struct backup_manifest {
   static constexpr std::string_view type_name = "backup";
   bool is_complete = false;
@@ -19,6 +19,14 @@ struct backup_manifest {
 /// Returns nullopt if the directory is not a backup.
 /// @throws disk_error if the backup is incomplete, or its manifest is damaged
 std::optional<backup_manifest> read_manifest(file_system& files);
+
+/// An empty file, without which no server starts on a directory that has a manifest. It exists until the
+/// node's `forming_gate` has opened.
+inline constexpr const char* restored_file = "restored";
+
+/// Turns a copy of a backup into a data directory.
+/// @throws disk_error
+void mark_restored(file_system& files);
 
 /// Calls `read`, and turns a `log_damaged` into a plain disk_error, which gets no advice meant for a node.
 template <class Read>

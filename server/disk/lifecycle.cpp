@@ -15,9 +15,8 @@ namespace {
 
 /// Exists until the directory has an id, so while it exists, Raft has never used the directory.
 constexpr auto bootstrap_file = cluster::bootstrap_state::type_name;
-// These two are empty, and exist until the node's `forming_gate` has opened.
+/// Empty; exists until the node's `forming_gate` has opened.
 constexpr auto lone_file = "lone";
-constexpr auto restored_file = "restored";
 
 void create_empty_file(file_system& files, const std::string& name) {
   files.create(name, 0);
@@ -66,8 +65,13 @@ std::string forced_recovery_hint(const file_system& files) {
   throw start_refused(fmt::format(
       "{0} belongs to a cluster of several nodes: give --initial-cluster, with their names and peer "
       "addresses. "
-      "To run a separate copy of its data, start a node on the result of `troupe-admin backup {0} NEW_DIR`",
+      "To run a separate copy of its data, run `troupe-admin backup {0} BACKUP`, and restore that backup",
       directory_of(files)));
+}
+
+void refuse_outdated_data(file_system& files) {
+  if (const auto version = find_outdated_version(files))
+    throw start_refused(fmt::format("{}: {}", directory_of(files), cluster::outdated_data_error(*version)));
 }
 
 /// Returns nothing if the identity file and its copy are both damaged.
@@ -94,10 +98,23 @@ std::string describe_damage(file_system& files, const log_damaged& damage) {
       forced_recovery_hint(files));
 }
 
+void refuse_backup(file_system& files) {
+  if (file_exists(files, "shard-0") && !file_exists(files, identity_name))
+    throw start_refused(fmt::format("{0} has a directory for each shard. If they are backups, first run "
+                                    "`troupe-admin restore {0} DIR`. Start a node on each restored shard-N",
+                                    directory_of(files)));
+  if (file_exists(files, restored_file) || !read_manifest(files))
+    return;
+  refuse_outdated_data(files); // `restore` would refuse it too
+  throw start_refused(fmt::format("{0} is a backup, and a server would consume it. Run `troupe-admin restore "
+                                  "{0} DATA_DIR`, and start the server with --data DATA_DIR",
+                                  directory_of(files)));
+}
+
 original_found::original_found(const std::string& directory, const std::string& address)
     : start_refused(fmt::format(
           "{0} is a copy of the directory of a node that is still running{1}. To make a staging cluster, run "
-          "`troupe-admin backup {0} NEW_DIR`, start one node on NEW_DIR, and start the others with empty "
+          "`troupe-admin backup {0} BACKUP`, restore that on one node, and start the others with empty "
           "directories. To move the node instead, stop it first, and then copy its directory again",
           directory, address.empty() ? "" : " at " + address)) {}
 
@@ -145,8 +162,8 @@ void lifecycle::open() {
   if (file_exists(files_, actors::node_file::type_name))
     throw start_refused(directory_of(files_) +
                         " belongs to a troupe::node of another application, not to a server");
-  if (const auto version = find_outdated_version(files_))
-    throw start_refused(fmt::format("{}: {}", directory_of(files_), cluster::outdated_data_error(*version)));
+  refuse_backup(files_);
+  refuse_outdated_data(files_);
   if (read_manifest(files_))
     adopt_backup();
   const bool has_identity = file_exists(files_, identity_name);
@@ -178,7 +195,6 @@ void lifecycle::adopt_backup() {
   auto identity = without_advice([this] { return read_identity(files_); });
   identity.cluster_name = new_cluster_name(files_);
   replace_file(files_, identity_name, format_identity(identity));
-  create_empty_file(files_, restored_file);
   files_.remove(std::string(backup_manifest::type_name));
   files_.sync_directory();
   log_(severity::info,

@@ -4,7 +4,8 @@
 //
 //   directory        without a list           with --initial-cluster
 //   empty            creates a lone node      bootstraps: founds or joins the cluster
-//   a backup         serves as a lone node    serves, and refuses writes until others have joined
+//   a backup         refused                  refused
+//   restored         serves as a lone node    serves, and refuses writes until others have joined
 //   a lone node's    serves                   serves, and refuses writes until the others were seen empty
 //   a member's       refused                  serves
 //   damaged          refused                  rejoins under a new id, if it has peers
@@ -28,6 +29,11 @@ struct start_refused : disk_error {
 /// `what()`, which is meant for a replica that cannot repair itself.
 /// @throws disk_error
 std::string describe_damage(file_system& files, const log_damaged& damage);
+
+/// Throws start_refused for a backup or a set of backups, which a server would consume. It only reads, so a
+/// driver can call it before it locks the directory.
+/// @throws disk_error
+void refuse_backup(file_system& files);
 
 /// The directory belongs to a member that was removed from its cluster.
 struct member_removed : start_refused {

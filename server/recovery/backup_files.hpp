@@ -1,5 +1,5 @@
 #pragma once
-// A backup is the data directory of a single-node cluster that has never run: one snapshot, an empty log and
+// A backup has the files of a single-node cluster that has never run: one snapshot, an empty log and
 // a manifest (server/docs/design/storage.md). All functions throw disk_error, and several threads may call
 // them at once.
 

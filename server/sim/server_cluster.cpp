@@ -141,9 +141,11 @@ server_cluster::server_cluster(const server_cluster_options& options)
     if (is_first && options.backup) {
       find(id).member = options.backup->header.member;
       restore_disk(id, options.backup->files.copy());
+      disk::mark_restored(*find(id).storage.disk);
       history_.begin_with(options.backup->header.index, options.backup->expected_state);
     } else if (is_first && settings_.origin == cluster_origin::restore) {
       disk::write_metadata(*find(id).storage.disk, disk::backup_manifest{.is_complete = true});
+      disk::mark_restored(*find(id).storage.disk);
     } else if (settings_.origin != cluster_origin::members) {
       find(id).member = no_replica; // so that its id does not count as one that has lost data
       server_cluster::wipe(id);

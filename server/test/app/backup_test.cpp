@@ -95,6 +95,7 @@ TEST_CASE("backup: copies of one backup start different clusters, which keep the
   server_process node, first, second;
   node.start();
   require_success(run("backup", join_address(node), first.data_dir()));
+  restore_in_place(first);
   std::filesystem::copy(first.data_dir(), second.data_dir());
   first.start();
   second.start();
@@ -104,6 +105,57 @@ TEST_CASE("backup: copies of one backup start different clusters, which keep the
   first.start();
   CHECK(identity == contents_of(first.data_dir() + "/identity"));
   check_failure(run("verify", first.data_dir()), 1, "a server has used it");
+}
+
+TEST_CASE("backup: a server leaves a backup untouched, and names restore") {
+  server_process node;
+  const temp_directory home;
+  const auto backup = home / "backup";
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+  SUBCASE("of a node") { require_success(run("backup", join_address(node), backup)); }
+  SUBCASE("of a directory") { require_success(run("backup", node.data_dir(), backup)); }
+  SUBCASE("from recover") { require_success(run("recover", node.data_dir(), backup + " --before 2")); }
+  std::filesystem::remove(backup + "/lock");
+  const auto list_files = [&] { return run_shell_command("ls -lan --full-time " + backup).output; };
+  const auto before = list_files();
+  for (const std::string options : {"", " --name a --initial-cluster a=127.0.0.1:1,b=127.0.0.1:2"})
+    check_failure(run_server_command(fmt::format("--port 0 --data {}{}", backup, options), "timeout 10"), 2,
+                  "troupe-admin restore " + backup);
+  CHECK(list_files() == before);
+  require_success(run("verify", backup));
+}
+
+TEST_CASE("backup: no command writes into a data directory or a backup, or deletes its source") {
+  server_process node;
+  const temp_directory home;
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+  const auto backup = home / "copy.unfinished-copy";
+  require_success(run("backup", join_address(node), backup));
+  std::filesystem::create_directory_symlink(node.data_dir(), home / "link");
+  check_failure(run("backup", join_address(node), node.data_dir() + "/backup"), 2, "is inside");
+  check_failure(run("backup", node.data_dir(), home / "link/a/b/"), 2, "is inside");
+  check_failure(run("recover", node.data_dir(), node.data_dir() + "/rejoin --before 2"), 2, "is inside");
+  check_failure(run("restore", backup, backup + "/restored"), 2, "is inside");
+  check_failure(run("restore", backup, home / "copy/"), 2, "would delete");
+  require_success(run("verify", backup));
+  node.kill();
+  node.start();
+  REQUIRE(node.port() != 0);
+  CHECK(redis_client(node.port()).get("k") == "v");
+}
+
+TEST_CASE("backup: only the owner can read what the commands write, whatever the umask") {
+  server_process node;
+  const temp_directory home;
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+  for (const auto& arguments : {fmt::format("backup {} new/backup", join_address(node)),
+                                fmt::format("recover {} recovered --before 2", node.data_dir()),
+                                std::string("restore new/backup restored")})
+    require_success(run_admin_command(arguments, "umask 0; cd " + home.path() + " &&"));
+  CHECK(run_shell_command(fmt::format("find {} -mindepth 1 -perm /077", home.path())).output == "");
 }
 
 TEST_CASE("backup: verify and restore detect a damaged or missing file") {
@@ -193,6 +245,7 @@ TEST_CASE("recover: a FLUSHALL can be undone after compaction, by index and by t
   require_success(
       run("recover", node.data_dir(), fmt::format("{} --before-time '{}'", by_time.data_dir(), time)));
   for (auto* const restored : {&by_index, &by_time}) {
+    restore_in_place(*restored);
     restored->start();
     CHECK(redis_client(restored->port()).call("EXISTS early late") == ":2");
     CHECK(redis_client(restored->port()).call("EXISTS after") == ":0");
@@ -261,6 +314,8 @@ TEST_CASE("golden: the data directories and backups of 0.7.0 are read") {
       CAPTURE(name);
       server_process node;
       std::filesystem::copy(home / name, node.data_dir(), std::filesystem::copy_options::recursive);
+      if (name == std::string_view("backup"))
+        restore_in_place(node);
       node.start({"--name", "alpha", "--topology", golden.ends_with("-shard") ? "sharded" : "standalone"});
       REQUIRE_MESSAGE(node.port() != 0, node.lines.back());
       if (const auto file = golden + "/kept-slot.txt"; std::filesystem::exists(file))

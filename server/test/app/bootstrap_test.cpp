@@ -93,6 +93,7 @@ TEST_CASE_FIXTURE(listed_cluster, "initial cluster: a restored node acknowledges
   REQUIRE(
       run_admin_command(fmt::format("backup {} {}", join_address(original), nodes[0].data_dir())).status ==
       0);
+  restore_in_place(nodes[0]);
   const auto check_refused = [&](std::size_t index) {
     await([&] { return call(index, "INCR key").starts_with("-CLUSTERDOWN The nodes in --initial-cluster"); });
   };

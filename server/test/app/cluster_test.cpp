@@ -244,6 +244,7 @@ TEST_CASE("cluster: a backup of a running node starts a new cluster that others 
   server_process restored, joiner;
   REQUIRE(back_up(second, restored.data_dir()) == 0);
   CHECK(back_up(second, restored.data_dir()) != 0); // the target is not empty
+  restore_in_place(restored);
   first.kill();
   second.kill();
   redis_client(third.port()).call("SET k1 other"); // no quorum

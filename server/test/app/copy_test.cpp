@@ -111,6 +111,7 @@ TEST_CASE_FIXTURE(copied_cluster, "copies: the peers refuse a copy with its orig
   CHECK_FALSE(std::filesystem::exists(copy.data_dir() + ".removed"));
   std::array<server_process, 3> staging;
   REQUIRE(run_admin_command(fmt::format("backup {} {}", copy.data_dir(), staging[0].data_dir())).status == 0);
+  restore_in_place(staging[0]);
   form_cluster({{staging[0], "alpha"}, {staging[1], "beta"}, {staging[2], "gamma"}});
   await([&] { return redis_client(staging[2].port()).call("INCRBY count 100") == ":100"; });
   expect_untouched();

@@ -137,6 +137,7 @@ TEST_CASE("data loss: a damaged node without peers refuses to start, and recover
       fmt::format("'{}' backup {} {} > /dev/null 2>&1", TROUPE_ADMIN, node.data_dir(), recovered.data_dir());
   CHECK(std::system(copy.c_str()) != 0);
   REQUIRE(std::system((copy + " --force").c_str()) == 0);
+  restore_in_place(recovered);
   recovered.start();
   CHECK(redis_client(recovered.port()).call("LLEN list") == ":26");
 }

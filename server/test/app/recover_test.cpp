@@ -170,6 +170,7 @@ TEST_CASE("recover: an entry that needs more memory is said to, and can be left 
   REQUIRE_MESSAGE(result.status == 0, result.output);
   CHECK(result.contains("db 0  SETRANGE big\n"));
   CHECK_FALSE(result.contains("Warning"));
+  restore_in_place(recovered);
   recovered.start();
   CHECK(redis_client(recovered.port()).get("kept") == "yes");
   CHECK(redis_client(recovered.port()).call("EXISTS big") == ":0");
@@ -206,6 +207,7 @@ TEST_CASE("recover: later entries are left out and listed, and the source is unc
   CHECK(files_after == files);
   CHECK(hash_files(recovered.data_dir()).at("identity") != files.at("identity"));
 
+  restore_in_place(recovered);
   recovered.start();
   redis_client survivor(recovered.port());
   CHECK(survivor.get("kept") == "yes");
@@ -240,6 +242,7 @@ TEST_CASE("recover: any write of a batch is listed, and can be the first to be l
   CHECK(result.contains(has_late_settings ? " 3 keyspace operations" : " 2 keyspace operations"));
   CHECK(result.contains("db 0  SET c\n"));
   CHECK_FALSE(result.contains("SET b"));
+  restore_in_place(recovered);
   recovered.start();
   CHECK(redis_client(recovered.port()).call("EXISTS a b") == ":2");
   CHECK(redis_client(recovered.port()).call("DBSIZE") == ":2");
@@ -270,12 +273,14 @@ TEST_CASE("recover: only an entry after the snapshot can be left out") {
   stop(node);
   const auto backup = run_admin_command(fmt::format("backup {} {}", node.data_dir(), recovered.data_dir()));
   const auto snapshot = std::stoull(backup.output.substr(backup.output.find("index ") + 6));
+  restore_in_place(recovered);
   recovered.start();
   REQUIRE(redis_client(recovered.port()).call("SET kept no") == "+OK");
   stop(recovered);
   check_rejected(recover(recovered, fmt::format("{} --before {}", again.data_dir(), snapshot)),
                  "already covered by the snapshot");
   REQUIRE(recover(recovered, fmt::format("{} --before {}", again.data_dir(), snapshot + 1)).status == 0);
+  restore_in_place(again);
   again.start();
   CHECK(redis_client(again.port()).get("kept") == "yes");
 }

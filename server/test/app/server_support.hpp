@@ -39,6 +39,14 @@ inline command_result run_admin_command(const std::string& arguments, const std:
   return run_shell_command(fmt::format("{} '{}' {}", prefix, TROUPE_ADMIN, arguments));
 }
 
+/// Replaces the backup that a test has put at the node's `data_dir` with its restored copy.
+inline void restore_in_place(const server_process& node) {
+  const auto backup = node.data_dir() + ".backup";
+  std::filesystem::rename(node.data_dir(), backup);
+  const auto result = run_admin_command(fmt::format("restore {} {}", backup, node.data_dir()));
+  REQUIRE_MESSAGE(result.status == 0, result.output);
+}
+
 /// Listens on a free port of 127.0.0.1.
 class tcp_listener {
  public:

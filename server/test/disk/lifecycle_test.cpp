@@ -129,9 +129,11 @@ TEST_CASE_FIXTURE(directory, "lifecycle: a node that has waited for its list nev
   CHECK_THROWS_WITH_AS(start(), doctest::Contains("give that option again"), start_refused);
 }
 
-TEST_CASE_FIXTURE(directory, "lifecycle: a backup becomes a new cluster, with the gate of a restored node") {
+TEST_CASE_FIXTURE(directory, "lifecycle: only a restored backup becomes a new cluster, and has a gate") {
   { const disk_log log(files, {{5}, {{5}}, "old"}, {.segment_bytes = 4 << 10}); }
   write_metadata(files, backup_manifest{.is_complete = true});
+  CHECK_THROWS_WITH_AS(start(three), doctest::Contains("troupe-admin restore"), start_refused);
+  mark_restored(files);
   const auto first = serve(three);
   files.lose_power();
   const auto second = serve(three);

@@ -66,5 +66,6 @@ def test_shards_share_one_list_and_status_explains_an_operators_choice(cluster):
 def test_a_backup_keeps_the_list(cluster):
     [node], [restored] = cluster.start(cluster.add_group("a", numbers=[1])), cluster.add_group("b", numbers=[1])
     node.call("CONFIG", "SET", "preferred-leaders", "a1")
-    cluster.admin("backup", node.address, restored.data)
+    cluster.admin("backup", node.address, cluster.directory / "backup")
+    cluster.admin("restore", cluster.directory / "backup", restored.data)
     restored.start().await_info("raft_leader_not_preferred_reason", "a1 is not a member")

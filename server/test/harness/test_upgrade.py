@@ -205,7 +205,8 @@ def test_the_old_release_runs_on_the_files_of_the_new(cluster, upgrade):
     with upgrade.leading(node):  # what the old release does not know must be refused, or harmless to it
         node.call(*"ACL SETUSER user on >secret ~* +@all -msetex +restore-asking -migrate -@bloom".split())
         node.call("CONFIG", "SET", "redeliver-pops", "*")
-        cluster.admin("backup", node.address, restored.data)  # the cluster records its time
+        cluster.admin("backup", node.address, cluster.directory / "backup")  # the cluster records its time
+    cluster.admin("restore", cluster.directory / "backup", restored.data)
     users = node.call("ACL", "LIST")
     node.call("SAVE")
     node.stop()
