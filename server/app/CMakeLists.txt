@@ -31,6 +31,7 @@ add_executable(troupe-server
   options/arguments.cpp
   options/config_file.cpp
   options/option_hints.cpp
+  options/plain_text.cpp
   options/redis_conf.cpp
   options/reference.cpp
   process/listeners.cpp

@@ -36,6 +36,25 @@ disk::lifecycle::logger make_lifecycle_logger(const actors::host& host) {
   };
 }
 
+/// Locking a directory creates a file in it, which a backup must not get, and a read-only one cannot.
+void refuse_backup_before_locking(const std::string& directory) {
+  if (std::error_code ignored; !std::filesystem::is_directory(directory, ignored))
+    return;
+  disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
+  disk::refuse_backup(files);
+}
+
+/// The user has not named the default directory, so an error says how to choose another one.
+void require_usable_default(const std::string& directory) {
+  try {
+    const disk::posix_file_system locked(directory, disk::posix_file_system::access::exclusive);
+  } catch (const disk::disk_error& error) {
+    throw usage_error(fmt::format("{}. That is the default data directory for this --port. Choose another "
+                                  "one with --data DIR, or keep nothing on disk with --in-memory",
+                                  error.what()));
+  }
+}
+
 /// Asks who runs at the address that the directory was last used with, before anything in it changes. The
 /// peers would refuse a copy too, but a copy need not contact any: it may be alone, or list other copies.
 void refuse_copy(disk::file_system& files, const server_arguments& arguments, process_services& services) {
@@ -192,6 +211,9 @@ disk::serving_node in_memory_node() {
 
 std::optional<disk::serving_node> open_data_directory(server_arguments& arguments, process_services& services,
                                                       shutdown_latch& shutdown) {
+  refuse_backup_before_locking(arguments.data_dir);
+  if (arguments.is_data_dir_default)
+    require_usable_default(arguments.data_dir);
   while (!shutdown.is_set()) {
     disk::posix_file_system files(arguments.data_dir, disk::posix_file_system::access::exclusive);
     refuse_copy(files, arguments, services);

@@ -131,6 +131,8 @@ constexpr parameter_type stored_flag(std::string_view initial) {
 
 // ---- the types of single parameters
 
+std::string get_appendfsync(const settings& config) { return config.is_durable ? "always" : "no"; }
+
 std::string get_databases(const settings& config) {
   return std::to_string(config.topology == topology::sharded ? 1 : cluster::database_count);
 }
@@ -288,11 +290,11 @@ constexpr parameter rows[] = {
      "the entries that each node keeps for ACL LOG"},
     {"acl-pubsub-default", fixed, stored_text("resetchannels"), "a new user has access to no channel",
      {}, ": remove the setting"},
-    {"appendfsync", fixed, stored_text("always"),
-     "with --data, a write is on disk before it is acknowledged",
-     {}, ", because a write is on disk before it is acknowledged: remove the setting"},
+    {"appendfsync", fixed, {"VALUE", get_appendfsync},
+     "a write is on disk before it is acknowledged",
+     "no with --in-memory, else always", ", because a write is on disk before it is acknowledged: remove the setting"},
     {"appendonly", fixed, flag<&settings::is_durable>(), "whether the node keeps a log on disk",
-     "yes with --data, else no"},
+     "no with --in-memory, else yes"},
     {"busy-reply-threshold", cluster_wide, number<&settings::busy_threshold_ms>("MS"),
      "how long a script runs before other commands get -BUSY"},
     {output_limit_name, cluster_wide, {"CLASS SIZE SIZE SECONDS", get_output_limits, set_output_limits},
@@ -441,7 +443,7 @@ void set_value(settings& config, const parameter& param, std::string_view value)
 /// that never happens. Throws invalid_value.
 void refuse_false_promise(const settings& config, const parameter& param, std::string_view value) {
   if (param.name == "save" && !value.empty() && !config.is_durable)
-    throw invalid_value("this node runs without --data, and saves nothing");
+    throw invalid_value("this node runs with --in-memory, and saves nothing");
   if (param.name == "loglevel" && !equals_ignore_case(value, param.value(config)))
     throw invalid_value("it cannot be changed at runtime: restart the node with --log-level");
   if (param.name == "latency-monitor-threshold" && to_integer(value) != 0)

@@ -3,6 +3,7 @@
 #include "server/app/options/addresses.hpp"
 #include "server/app/options/config_file.hpp"
 #include "server/app/options/option_hints.hpp"
+#include "server/app/options/plain_text.hpp"
 #include "server/app/options/reference.hpp"
 #include "server/app/process/resources.hpp"
 #include "server/cluster/bootstrap.hpp"
@@ -12,6 +13,7 @@
 #include <fmt/ranges.h>
 
 #include <charconv>
+#include <filesystem>
 #include <map>
 
 namespace troupe::app {
@@ -194,9 +196,10 @@ void add_row(CLI::App& app, const std::string& group, const option_row& row) {
     return;
   }
   option->type_name(row.type.name)->default_str(row.type.default_value);
-  option->each([name = row.name](const std::string& value) {
+  option->each([option, name = row.name](const std::string& value) {
     if (value.empty())
       throw option_error(name, name + ": is empty");
+    require_plain_value(*option, value);
   });
   if (row.type.is_list)
     option->delimiter(',')->expected(1, -1)->allow_extra_args();
@@ -204,6 +207,7 @@ void add_row(CLI::App& app, const std::string& group, const option_row& row) {
 
 /// The values of options that need more work before they fit into `server_arguments`.
 struct raw_options {
+  bool is_in_memory = false;
   net::tls_files tls;
   std::string peer_certificates;
 };
@@ -223,7 +227,10 @@ void add_startup_options(CLI::App& app, server_arguments& args, raw_options& raw
   // clang-format off
   add("Options", {
       {"--data", text("DIR", args.data_dir),
-       "data directory; created if necessary. Without it, all data is lost when the node stops"},
+       "data directory; created if necessary (default: troupe-PORT in the working directory, such as "
+       "troupe-6379)"},
+      {"--in-memory", flag(raw.is_in_memory),
+       "keep nothing on disk, so that all data is lost when the node stops; only for a lone node"},
       {"--port", port(clients.port), "client port; 0: any free port"},
       {"--bind", list("ADDRESS", args.bind, parse_bind_addresses, fmt::to_string(fmt::join(args.bind, ","))),
        "addresses to listen on; 0.0.0.0 and :: mean all interfaces, and a leading - marks one that may be absent"},
@@ -357,7 +364,7 @@ std::vector<const CLI::Option*> add_parameter_options(CLI::App& app) {
   return options;
 }
 
-/// Throws an option_error with the remedy if the value is invalid, or asks for durability without --data.
+/// Throws an option_error with the remedy if the value is invalid, or asks for durability with --in-memory.
 resp::config_changes parse_parameter(const CLI::Option& option, const resp::settings& config) {
   const auto name = name_of(option);
   const auto value = text_of(option) == empty_value ? "" : text_of(option);
@@ -365,14 +372,17 @@ resp::config_changes parse_parameter(const CLI::Option& option, const resp::sett
   const auto refusal = [&](const std::string& reason) {
     return option_error(name, fmt::format("{} {}: {}", name, value, reason));
   };
-  const std::string needs_data = "add --data DIR, and every write is on disk before it is acknowledged";
+  require_plain_value(option, value);
+  const std::string needs_data = "remove --in-memory, and every write is on disk before it is acknowledged";
   resp::config_changes changes;
   try {
     changes.add(config, parameter, value);
   } catch (const resp::invalid_value& error) {
+    if (name == "--appendfsync" && !config.is_durable)
+      throw refusal(needs_data);
     if (name != "--appendonly")
       throw refusal(fmt::format("{}{}", error.what(), parameter.remedy));
-    throw refusal(config.is_durable ? "a node with --data always keeps a log: remove one of the two"
+    throw refusal(config.is_durable ? "a node always keeps a log: remove the setting, or add --in-memory"
                                     : needs_data);
   }
   if (name == "--save" && !value.empty() && !config.is_durable)
@@ -426,6 +436,18 @@ std::string server_password(const std::string& path) {
   }
 }
 
+/// The default is named after the client port, which tells the servers in one folder apart. The node's name
+/// would not do: by default they share it, and it changes with the host's.
+void choose_data_directory(const config_file& config, server_arguments& args, bool is_in_memory) {
+  if (is_in_memory && config.origin("--in-memory").empty() && config.origin("--data") == "TROUPE_DATA: ")
+    args.data_dir.clear(); // the container image sets that variable
+  if (is_in_memory && !args.data_dir.empty())
+    throw option_error("--data", "--data excludes --in-memory: remove one of the two");
+  args.is_data_dir_default = !is_in_memory && args.data_dir.empty();
+  if (args.is_data_dir_default)
+    args.data_dir = std::filesystem::absolute(fmt::format("troupe-{}", args.clients.port));
+}
+
 void validate_combination(const CLI::App& app, const server_arguments& args) {
   const auto refuse_if = [](bool is_invalid, const std::string& name, std::string_view rest) {
     if (is_invalid)
@@ -444,10 +466,12 @@ void validate_combination(const CLI::App& app, const server_arguments& args) {
   refuse_if(certificates.names_user && (!args.tls || args.tls->ca.empty()), "--tls-auth-clients-user",
             " CN requires --tls-ca, and excludes --tls-auth-clients no");
   const bool is_sharded = args.clients.topology == topology::sharded;
-  refuse_if(is_sharded && args.data_dir.empty(), "--topology", " sharded requires --data");
+  refuse_if(is_sharded && args.data_dir.empty(), "--topology",
+            " sharded excludes --in-memory: a shard needs --data");
   refuse_if(is_sharded && args.sentinel_port, "--topology",
             " sharded excludes --sentinel-port: Sentinel clients cannot route by slot");
-  refuse_if(!args.initial_cluster.empty() && args.data_dir.empty(), "--initial-cluster", " requires --data");
+  refuse_if(!args.initial_cluster.empty() && args.data_dir.empty(), "--initial-cluster",
+            " excludes --in-memory: a member needs --data");
   refuse_if(args.has_peer_port() && !cluster::is_valid_member_name(args.clients.name), "--name",
             ": a name has 1 to 255 characters and no spaces");
   // Otherwise a member that has lost its list and its disk would come back as a second cluster.
@@ -502,6 +526,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       fmt::print("{}", fill_reference_page(app, read_file(reference_page)));
       return std::nullopt;
     }
+    choose_data_directory(config, args, raw.is_in_memory);
     complete_arguments(app, args, raw);
     apply_parameters(parameters, args);
     validate_combination(app, args);

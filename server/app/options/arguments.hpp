@@ -31,7 +31,8 @@ struct server_arguments {
   std::optional<std::uint16_t> sentinel_port;
   std::optional<std::uint16_t> http_port;
   std::optional<std::uint16_t> advertised_sentinel_port, advertised_http_port; ///< default: as above
-  std::string data_dir;                                                        ///< empty: in-memory storage
+  std::string data_dir;                                                        ///< empty with --in-memory
+  bool is_data_dir_default = false;
   disk::retention_options retention{std::chrono::hours(24)};
   std::vector<cluster::listed_member> initial_cluster; ///< empty for a lone node
   bool rejoins_after_removal = false;

@@ -1,6 +1,7 @@
 #include "server/app/options/config_file.hpp"
 
 #include "server/app/options/option_hints.hpp"
+#include "server/app/options/plain_text.hpp"
 #include "server/app/options/redis_conf.hpp"
 #include "server/common/passwords.hpp"
 
@@ -20,7 +21,8 @@ struct config_line {
   bool is_assignment = false;
   std::vector<std::string> words{}; ///< of the value
   bool is_in_list = false;          ///< the closing bracket is still to come
-  std::string_view error{};
+  bool has_cut_word = false;        ///< a comment follows an unquoted word without a space
+  std::string error{};
 };
 
 std::string_view skip_any(std::string_view text, std::string_view letters) {
@@ -40,10 +42,13 @@ void take_word(std::string_view& text, config_line& line) {
     text.remove_prefix(end + 1);
     return;
   }
-  auto word = text.substr(0, text.find_first_of(" \t\r,#"));
+  auto word = text.substr(0, text.find_first_of(" \t,#"));
   text.remove_prefix(word.size());
-  if (word.find('"') != word.npos)
-    line.error = unclosed_quote;
+  line.has_cut_word = text.starts_with('#');
+  if (const auto quote = word.find('"'); quote != word.npos) {
+    const auto cause = describe_misleading_character(word.substr(0, quote));
+    line.error = cause.empty() ? std::string(unclosed_quote) : "a quote follows " + cause + ',';
+  }
   // An IPv6 address in the list has brackets of its own.
   if (line.is_in_list && word.ends_with(']') &&
       std::ranges::count(word, ']') > std::ranges::count(word, '[')) {
@@ -57,7 +62,7 @@ void take_word(std::string_view& text, config_line& line) {
 /// Spaces and commas separate the words, and `#` begins a comment, except in quotes.
 void add_words(std::string_view text, config_line& line) {
   while (line.error.empty()) {
-    text = skip_any(text, " \t\r,");
+    text = skip_any(text, " \t,");
     if (text.empty() || text.starts_with('#'))
       return;
     take_word(text, line);
@@ -71,7 +76,7 @@ bool opens_list(std::string_view value) {
 }
 
 config_line parse_config_line(std::size_t number, std::string_view text) {
-  const auto name = text.substr(0, text.find_first_of(" \t\r=:"));
+  const auto name = text.substr(0, text.find_first_of(" \t=:"));
   const auto rest = skip_any(text.substr(name.size()), " \t");
   config_line line{number, std::string(name), rest.starts_with('=')};
   if (line.is_assignment) {
@@ -89,7 +94,7 @@ std::vector<config_line> scan_config(const std::string& text) {
   std::size_t number = 0;
   for (std::string line; std::getline(lines, line);) {
     ++number;
-    const auto content = skip_any(line, " \t\r");
+    const auto content = skip_any(line, " \t");
     if (content.empty() || content.starts_with('#') || content.starts_with(';'))
       continue;
     if (!result.empty() && result.back().is_in_list)
@@ -140,9 +145,7 @@ class config_file::parser : public CLI::ConfigTOML {
   std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
     std::ostringstream text;
     text << input.rdbuf();
-    constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
-    const auto bytes = text.str();
-    return file_.parse(bytes.substr(bytes.starts_with(byte_order_mark) ? byte_order_mark.size() : 0));
+    return file_.parse(with_plain_lines(text.str()));
   }
 
  private:
@@ -160,6 +163,8 @@ config_file::config_file(CLI::App& app) : app_(app) {
 
 std::vector<CLI::ConfigItem> config_file::parse(const std::string& text) {
   path_ = app_.get_config_ptr()->as<std::string>();
+  if (text.find('\0') != text.npos)
+    throw usage_error(path_ + ": has null bytes, as UTF-16 does: save it as UTF-8");
   const auto lines = scan_config(text);
   if (std::ranges::none_of(lines, &config_line::is_assignment))
     reject_redis_conf(app_, path_, text);
@@ -169,6 +174,8 @@ std::vector<CLI::ConfigItem> config_file::parse(const std::string& text) {
     const auto number = line.number;
     if (name.starts_with('['))
       throw usage_error(position(number) + "there are no sections: remove this line");
+    if (const auto problem = describe_misleading_character(name); !problem.empty())
+      throw usage_error(fmt::format("{}the line has {}", position(number), problem));
     if (!is_setting(app_, name))
       throw usage_error(
           fmt::format("{}unknown setting {}: {}", position(number), name, advise_on_option(app_, name, "")));
@@ -176,6 +183,10 @@ std::vector<CLI::ConfigItem> config_file::parse(const std::string& text) {
       throw usage_error(fmt::format("{}expected `{} = VALUE`", position(number), name));
     if (!line.error.empty())
       throw usage_error(fmt::format("{}{} in the value of {}", position(number), line.error, name));
+    if (line.has_cut_word && takes_path(*app_.get_option("--" + name)))
+      throw usage_error(fmt::format("{}a # cuts off the value of {}: put the value in quotes, or a space "
+                                    "before the comment",
+                                    position(number), name));
     add_name(name, number);
     add_config_item(items, line);
   }

@@ -1,6 +1,7 @@
 #include "server/app/options/redis_conf.hpp"
 
 #include "server/app/options/addresses.hpp"
+#include "server/app/options/plain_text.hpp"
 #include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
@@ -109,12 +110,12 @@ std::optional<std::string> read_included_file(const std::string& path) {
 
 /// @param includes_left  ends a cycle of files
 void add_directives(const std::string& text, directive_map& directives, int& includes_left) {
-  std::istringstream lines(text);
+  std::istringstream lines(with_plain_lines(text));
   for (std::string line; std::getline(lines, line);) {
     std::istringstream words(line);
     std::string name, value;
     std::getline(words >> name >> std::ws, value);
-    value.erase(value.find_last_not_of(" \t\r") + 1);
+    value.erase(value.find_last_not_of(" \t") + 1);
     const auto is_name_letter = [](unsigned char letter) {
       return std::isalnum(letter) != 0 || letter == '-' || letter == '_';
     };

@@ -179,7 +179,7 @@ void lastsave(local_context& ctx) { ctx.reply.integer(ctx.server.node().get_stat
 std::optional<snapshot_request> request_snapshot(local_context& ctx) {
   if (!ctx.server.settings().is_durable) {
     ctx.reply.error(
-        "ERR This node runs without --data, and saves nothing. To get a dump, use redis-cli --rdb");
+        "ERR This node runs with --in-memory, and saves nothing. To get a dump, use redis-cli --rdb");
     return std::nullopt;
   }
   const auto request = ctx.server.next_snapshot_request();

@@ -81,8 +81,10 @@ TEST_CASE("command line: a node that refuses remote clients says how to set a pa
 
 TEST_CASE("command line: a typing error or a habit from Redis gets the cause and the remedy") {
   for (const auto& [arguments, expected] :
-       {std::pair("--appendonly yes", "--appendonly yes: add --data DIR"),
-        {"--save 60 1", "--save 60 1: add --data DIR"},
+       {std::pair("--in-memory --appendonly yes", "--appendonly yes: remove --in-memory"),
+        {"--in-memory --save 60 1", "--save 60 1: remove --in-memory"},
+        {"--in-memory --appendfsync always", "--appendfsync always: remove --in-memory"},
+        {"--in-memory --data d", "--data excludes --in-memory"},
         {"--appendfsync everysec", "remove the setting"},
         {"--dir data", "unknown option --dir: the data directory is --data"},
         {"--replicaof host 6379", "--initial-cluster"},
@@ -92,7 +94,7 @@ TEST_CASE("command line: a typing error or a habit from Redis gets the cause and
         {"--port 70000", "70000 is not a port"},
         {"--bind localhost", "expected an IP address"},
         {"--bind -192.0.2.1", "an IP address that this machine has"},
-        {"--port 0 --bind 127.0.0.1 192.0.2.1", "cannot listen on 192.0.2.1"},
+        {"--in-memory --port 0 --bind 127.0.0.1 192.0.2.1", "cannot listen on 192.0.2.1"},
         {"--peer-port 1", "--peer-port requires --initial-cluster"},
         {"--advertise-peer host", "--advertise-peer requires --initial-cluster"},
         {"--data d --name a --initial-cluster a=a:6379,b=b:6379", "lists a with its client port 6379"},
@@ -135,7 +137,7 @@ TEST_CASE("command line: an error names the line or the variable that caused it"
         {"data = data\"", "a quote is not closed"},
         {"bind = [127.0.0.3,\nport = 0", "a [ is not closed in the value of bind"},
         {"port = x", "--port: x is not a port"},
-        {"appendonly = yes", "--appendonly yes: add --data DIR"},
+        {"appendonly = no", "--appendonly no: a node always keeps a log"},
         {"password-file = /no/such", "--password-file: /no/such: No such file"},
         {"heartbeat-interval = 900", "--election-timeout (900 ms) must be"}}) {
     std::ofstream(file) << "# comment\ntimeout = 1\n\nbind = [127.0.0.1,\n  127.0.0.2]\n" << line << '\n';
@@ -203,7 +205,8 @@ TEST_CASE("command line: the options of a typical redis-server work") {
   server_process node;
   node.start({"--save", "60", "1", "--appendonly", "yes", "--loglevel", "verbose"});
   CHECK(redis_client(node.port()).call("SET k v") == "+OK");
-  const auto quiet = run_server_command("--port 0 --bind 0.0.0.0 --loglevel warning", "timeout 1");
+  const auto quiet =
+      run_server_command("--in-memory --port 0 --bind 0.0.0.0 --loglevel warning", "timeout 1");
   CHECK_FALSE(quiet.contains("info:"));
 }
 

@@ -44,7 +44,10 @@ TEST_CASE("platform: a volume with lost+found counts as empty") {
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("backup") {
-    CHECK(run_admin_command(fmt::format("backup {} {}", first.data_dir(), second.data_dir())).status == 0);
+    const temp_directory backup;
+    make_fresh_volume(backup.path());
+    CHECK(run_admin_command(fmt::format("backup {} {}", first.data_dir(), backup.path())).status == 0);
+    CHECK(run_admin_command(fmt::format("restore {} {}", backup.path(), second.data_dir())).status == 0);
     second.start();
     CHECK(redis_client(second.port()).get("k") == "v");
   }
@@ -58,9 +61,9 @@ TEST_CASE("platform: service link variables and empty variables are ignored") {
   CHECK(server.port() != 0);
   for (const auto& line : server.lines)
     CHECK(line.find("/web/troupe") == line.npos);
-  // A list without --data is rejected after all options have been parsed.
-  CHECK(run_server_command("--initial-cluster a=a:1,b=b:1", "TROUPE_PORT=tcp://10.0.0.1:6379")
-            .contains("--data"));
+  // A list with --in-memory is rejected after all options have been parsed.
+  CHECK(run_server_command("--in-memory --initial-cluster a=a:1,b=b:1", "TROUPE_PORT=tcp://10.0.0.1:6379")
+            .contains("excludes --in-memory"));
   CHECK(run_server_command("--initial-cluster a=a:1,b=b:1", "TROUPE_PORT=63x9").contains("--port"));
 }
 
@@ -94,7 +97,9 @@ TEST_CASE("platform: a server keeps running when standard error is unwritable") 
     const auto port = tcp_listener().port();
     const troupe::sim::watchdog guard;
     const troupe::sim::child_process server(
-        {"/bin/sh", "-c", fmt::format("exec '{}' --port {} {}", TROUPE_SERVER, port, redirection)}, guard);
+        {"/bin/sh", "-c",
+         fmt::format("exec '{}' --in-memory --port {} {}", TROUPE_SERVER, port, redirection)},
+        guard);
     while (!server.exit_description() && !try_to_connect(port))
       ::usleep(1'000);
     CHECK(redis_client(port).call("SET k v") == "+OK");
@@ -152,6 +157,19 @@ TEST_CASE("platform: a private key never goes into a file that another user may 
   REQUIRE(run_admin_command(fmt::format("certificates {} alpha", home.path()), "umask 0;").status == 0);
   CHECK(opened_before.get() == EOF);
   CHECK(std::filesystem::status(home / "alpha.key").permissions() == std::filesystem::perms{0600});
+}
+
+TEST_CASE("platform: a certificate is renewed, but one of another CA is not replaced") {
+  const temp_directory home;
+  const auto issue = fmt::format("certificates {} alpha", home.path());
+  REQUIRE(run_admin_command(issue).status == 0);
+  REQUIRE(run_admin_command(issue).status == 0);
+  const auto key = file_contents(home / "alpha.key");
+  std::filesystem::remove(home / "ca.key");
+  std::filesystem::remove(home / "ca.pem");
+  CHECK(run_admin_command(issue).contains("is from another CA"));
+  CHECK(file_contents(home / "alpha.key") == key);
+  CHECK_FALSE(std::filesystem::exists(home / "ca.pem"));
 }
 
 TEST_CASE("platform: a CA whose key is stored elsewhere is not replaced") {

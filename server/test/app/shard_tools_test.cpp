@@ -33,7 +33,7 @@ TEST_CASE("sharded tools: a shard needs a data directory, and has no Sentinel po
     CHECK(result.status == 2);
     CHECK_MESSAGE(result.contains(text), result.output);
   };
-  check_rejected("--topology sharded", "requires --data");
+  check_rejected("--topology sharded --in-memory", "a shard needs --data");
   check_rejected("--topology sharded --sentinel-port 0 --data " + directory.path(),
                  "excludes --sentinel-port");
 }
@@ -85,6 +85,10 @@ TEST_CASE("sharded tools: a set of backups has every slot once, and restores as 
               "no backup has slot 3300");
   CHECK_FALSE(std::filesystem::exists(directory / "data"));
 
+  expect_exit(2, fmt::format("restore {0} {0}/data", directory / "new"), "is inside");
+  for (const auto* const name : {"new", "new/shard-0"})
+    CHECK(run_server_command("--port 0 --topology sharded --data " + directory / name, "timeout 10")
+              .contains("troupe-admin restore"));
   expect_exit(0, fmt::format("restore {} {}", directory / "new", directory / "data"), "CLUSTER MEET");
   server_process first, second;
   std::filesystem::copy(directory / "data/shard-0", first.data_dir());
@@ -127,6 +131,7 @@ TEST_CASE("sharded tools: a recovered shard serves nothing until it replaces the
     expect_exit(0, fmt::format("backup --force {} {}", shards.low.data_dir(), recovered.data_dir()),
                 "slots 1-8191");
   }
+  restore_in_place(recovered);
   start_shard(recovered, "recovered");
   const auto old_name = info_value(shards.low.port(), "shard_name");
   CHECK(info_value(recovered.port(), "shard_name") != old_name);

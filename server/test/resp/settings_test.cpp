@@ -44,7 +44,7 @@ TEST_CASE_FIXTURE(node_fixture,
 
 TEST_CASE_FIXTURE(node_fixture, "a node does not promise dumps, log lines or samples that never come") {
   for (const std::string command : {"SAVE", "BGSAVE", "BGREWRITEAOF", "CONFIG SET save '60 1'"})
-    CHECK_MESSAGE(send(first, command).find("without --data") != std::string::npos, command);
+    CHECK_MESSAGE(send(first, command).find("with --in-memory") != std::string::npos, command);
   CHECK(send(first, "CONFIG SET loglevel debug").ends_with("--log-level"));
   CHECK(send(first, "CONFIG SET latency-monitor-threshold 100").starts_with("ERR"));
   CHECK(send(first, "CONFIG SET save '' loglevel notice latency-monitor-threshold 0") == "OK");
