@@ -41,6 +41,7 @@ auto retry_without_history(file_system& files, std::uint64_t step_bytes, Work&& 
 disk_log::disk_log(file_system& files, const log_identity& identity, log_options options)
     : files_(files), options_(options), self_(identity.self) {
   const bool has_identity = verify_identity(identity);
+  files_.flush_cache();
   auto recovery = recover(files_, self_, options_.max_recovered_bytes);
   check_initialized(recovery, has_identity);
   open(std::move(recovery));
@@ -74,7 +75,8 @@ void disk_log::check_initialized(const recovery_result& recovery, bool has_ident
     throw_missing(files_, identity_name, "although a log exists");
 }
 
-/// Syncs the recovered tail, which the previous process may have left unsynced, and starts a new segment.
+/// Writes the last batch again, because a cache cannot drop a page that another process has mapped. Then
+/// starts a new segment.
 void disk_log::open(recovery_result recovery) {
   for (const auto& info : recovery.segments)
     segments_.push_back({info.number, segment_name(info.number), info.last_entry, info.key, info.file_bytes});
@@ -86,9 +88,9 @@ void disk_log::open(recovery_result recovery) {
                                       files_.path_of(name), last.bytes, recovery.torn_bytes));
     offset_ = last.bytes;
     torn_bytes_ = recovery.torn_bytes;
+    const auto last_batch = files_.open(name)->read(last.last_batch_offset, offset_ - last.last_batch_offset);
+    try_if_room([&] { files_.write(name, last.last_batch_offset, last_batch); });
     files_.sync(name);
-    // The segment's directory entry may have survived a process crash without being durable.
-    files_.sync_directory();
   }
   for (const auto& name : recovery.obsolete_files)
     try_if_room([&] { files_.remove(name); });

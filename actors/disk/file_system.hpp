@@ -97,6 +97,11 @@ class file_system {
 
   /// The file's path, as shown in error messages.
   virtual std::string path_of(const std::string& name) const = 0;
+
+  /// Makes all names durable, and makes reads return only what is durable. A sync alone does neither if an
+  /// earlier one has failed, even in another process: Linux then keeps the data readable, but never writes
+  /// it. Works on a full disk.
+  virtual void flush_cache() = 0;
 };
 
 } // namespace troupe::disk

@@ -24,6 +24,7 @@ namespace troupe::disk {
 namespace {
 
 constexpr const char* lock_name = "lock";
+constexpr const char* scratch_name = ".flush";
 constexpr mode_t owner_only = S_IRUSR | S_IWUSR;
 
 /// Whether a file system, a storage appliance or an orchestrator may create this entry on an empty volume.
@@ -128,6 +129,11 @@ class posix_file final : public file {
   void sync() override {
     if (::fdatasync(descriptor_) != 0)
       throw_sync_error(path_);
+  }
+  /// The kernel drops only clean pages.
+  void sync_and_drop_cache() {
+    sync();
+    ::posix_fadvise(descriptor_, 0, 0, POSIX_FADV_DONTNEED);
   }
 
  private:
@@ -415,6 +421,19 @@ void posix_file_system::sync_directory() {
                     "acknowledged writes. Put the data directory on a local file system",
                     directory_, std::strerror(errno)));
   throw_sync_error(directory_);
+}
+
+void posix_file_system::flush_cache() {
+  for (const auto& name : list()) // recovery cannot trust what it cannot read, such as another user's file
+    if (struct stat info{}; ::fstatat(directory_descriptor_, name.c_str(), &info, 0) == 0 &&
+                            S_ISREG(info.st_mode) &&
+                            ::faccessat(directory_descriptor_, name.c_str(), R_OK, AT_EACCESS) == 0)
+      posix_file(path_of(name), open_entry(name, O_RDONLY)).sync_and_drop_cache();
+  // A file system with a journal stops when it cannot write a directory. One without a journal goes on, and
+  // writes the directory again only after its next change.
+  if (::mknodat(directory_descriptor_, scratch_name, S_IFREG | owner_only, 0) == 0 || errno == EEXIST)
+    discard(scratch_name);
+  sync_directory();
 }
 
 std::uint64_t posix_file_system::random_key() {

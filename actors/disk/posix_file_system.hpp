@@ -57,6 +57,7 @@ class posix_file_system : public file_system {
   void move_into(const std::string& subdirectory, const std::string& name) override;
   void remove(const std::string& name) override;
   void sync_directory() override;
+  void flush_cache() override;
   std::uint64_t random_key() override;
   std::uint64_t free_bytes() override;
   std::string path_of(const std::string& name) const override { return directory_ + '/' + name; }

@@ -22,6 +22,8 @@ caf::actor log_store_of(const virtual_node& node) {
 std::optional<disk::recovery_result> intact_log(virtual_node& node) {
   if (node.storage.undo_damage)
     return std::nullopt;
+  if (node.storage.disk->has_volatile_data()) // the damage is chosen by what is durable
+    node.storage.disk->lose_power();
   try {
     auto log = disk::recover(*node.storage.disk, node.member);
     return log.segments.empty() ? std::nullopt : std::optional(std::move(log));

@@ -35,25 +35,47 @@ virtual_disk virtual_disk::copy() const {
   return result;
 }
 
-void virtual_disk::lose_power() {
+void virtual_disk::store_some_writes(file& inode) {
+  for (auto& change : std::exchange(inode.unsynced, {})) {
+    if (rng_.bernoulli(0.3))
+      continue;
+    if (!change.truncate_to && rng_.bernoulli(0.5))
+      change.bytes.resize(rng_.below(change.bytes.size() + 1));
+    apply(change, inode.durable);
+  }
+}
+
+void virtual_disk::store_some_entries() {
   for (auto& change : std::exchange(unsynced_entries_, {}))
     if (rng_.bernoulli(0.5))
       apply(change, durable_entries_);
-  // Files without a durable directory entry vanish. Two entries may refer to the same file.
-  entries_ = durable_entries_;
-  for (auto& [name, inode] : entries_) {
-    for (auto& change : std::exchange(inode->unsynced, {})) {
-      if (rng_.bernoulli(0.3))
-        continue;
-      if (!change.truncate_to && rng_.bernoulli(0.5))
-        change.bytes.resize(rng_.below(change.bytes.size() + 1));
-      apply(change, inode->durable);
-    }
-    inode->content = inode->durable;
-  }
+}
+
+void virtual_disk::reset_after_exit() {
   interrupt_at_ = 0;
   on_interrupt_ = nullptr;
   interrupted_ = failed_ = false;
+}
+
+void virtual_disk::lose_power() {
+  store_some_entries();
+  // Files without a durable directory entry vanish. Two entries may refer to the same file.
+  entries_ = durable_entries_;
+  for (auto& [name, inode] : entries_) {
+    store_some_writes(*inode);
+    inode->content = inode->durable;
+  }
+  reset_after_exit();
+}
+
+void virtual_disk::end_process() {
+  failed_ && !interrupted_ && rng_.bernoulli(0.5) ? reset_after_exit() : lose_power();
+}
+
+bool virtual_disk::has_volatile_data() const {
+  return entries_ != durable_entries_ || std::ranges::any_of(entries_, [](const auto& entry) {
+           return entry.second->content != entry.second->durable;
+         });
 }
 
 // ---- faults
@@ -150,7 +172,7 @@ void virtual_disk::change_file(const std::string& name, file_change change) {
 void virtual_disk::change_file(const std::string& name, file& inode, file_change change) {
   if (interrupted_)
     return;
-  if (operations_ + 1 == fail_at_ && !change.truncate_to) { // a failing write may be partially applied
+  if (is_next_failing() && !change.truncate_to) { // a failing write may be partially applied
     file_change partial{change.offset, change.bytes.substr(0, rng_.below(change.bytes.size() + 1)),
                         std::nullopt};
     apply(partial, inode.content);
@@ -251,6 +273,8 @@ void virtual_disk::sync(const std::string& name) {
 }
 
 void virtual_disk::sync(const std::string& name, file& inode) {
+  if (is_next_failing())
+    store_some_writes(inode);
   if (!begin_operation(name) || ignores_syncs_)
     return;
   for (const auto& change : std::exchange(inode.unsynced, {}))
@@ -271,11 +295,24 @@ void virtual_disk::remove(const std::string& name) {
   change_directory({{name, nullptr}});
 }
 
+/// A directory is written as a whole, but only if it has changed since the last attempt.
 void virtual_disk::sync_directory() {
+  if (is_next_failing())
+    store_some_entries();
+  if (begin_operation(".") && !ignores_syncs_ && !std::exchange(unsynced_entries_, {}).empty())
+    durable_entries_ = entries_;
+}
+
+void virtual_disk::flush_cache() {
   if (!begin_operation(".") || ignores_syncs_)
     return;
-  for (const auto& change : std::exchange(unsynced_entries_, {}))
-    apply(change, durable_entries_);
+  for (auto& [name, inode] : entries_) {
+    for (const auto& change : std::exchange(inode->unsynced, {}))
+      apply(change, inode->durable);
+    inode->content = inode->durable;
+  }
+  unsynced_entries_.clear();
+  durable_entries_ = entries_;
 }
 
 } // namespace troupe::testkit

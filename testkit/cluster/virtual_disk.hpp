@@ -1,6 +1,7 @@
 #pragma once
 // An in-memory file system with realistic crash semantics and fault injection. After a power loss, each
-// unsynced write may be complete, torn or missing.
+// unsynced write may be complete, torn or missing. A failed sync does the same to the durable data, but
+// leaves all writes readable, as Linux does. No later sync stores them.
 
 #include "actors/disk/file_system.hpp"
 #include "protocol/random_source.hpp"
@@ -29,6 +30,7 @@ class virtual_disk : public disk::file_system {
   void rename(const std::string& from, const std::string& to) override;
   void remove(const std::string& name) override;
   void sync_directory() override;
+  void flush_cache() override;
   std::uint64_t random_key() override { return rng_.below(UINT64_MAX); }
   std::uint64_t free_bytes() override;
   std::string path_of(const std::string& name) const override { return name; }
@@ -39,6 +41,11 @@ class virtual_disk : public disk::file_system {
   /// Simulates a power loss. Each unsynced write is independently kept, torn or dropped. Each unsynced
   /// directory change is kept or dropped.
   void lose_power();
+  /// Simulates the end of the process that uses the disk. That is a power loss, except after half of the
+  /// injected errors: the process has then exited by itself, and the machine keeps its cache.
+  void end_process();
+  /// Whether a power loss could change what reads return.
+  bool has_volatile_data() const;
 
   /// Simulates a crash just before the given operation (1: the next one). That operation and all later ones
   /// do nothing until `lose_power`. Calls `hook` once.
@@ -94,6 +101,11 @@ class virtual_disk : public disk::file_system {
 
   static void apply(const file_change& change, std::string& to);
   static void apply(const directory_change& change, directory_entries& to);
+  /// Keeps, tears or drops each unsynced write.
+  void store_some_writes(file& inode);
+  void store_some_entries();
+  void reset_after_exit();
+  bool is_next_failing() const { return !interrupted_ && operations_ + 1 == fail_at_; }
   /// Returns false once the disk is interrupted.
   bool begin_operation(const std::string& name);
   file& find(const std::string& name);

@@ -38,6 +38,26 @@ struct crash_fixture {
   /// Opens the log and writes until the given number of disk operations is reached.
   void run_until_crash(std::size_t operations) {
     disk.interrupt(operations, nullptr);
+    run();
+  }
+
+  /// Likewise, but that operation fails, and the process exits.
+  void run_until_error(std::size_t operations) {
+    disk.fail_at(operations, "Input/output error");
+    try {
+      run();
+    } catch (const disk::disk_error& error) {
+      REQUIRE_MESSAGE(disk.has_failed(), std::string(error.what()));
+    }
+    disk.end_process();
+  }
+
+  /// Only opens the log.
+  void restart() {
+    check_recovered(disk::disk_log(disk, test_identity, small_segments).take_recovered_state());
+  }
+
+  void run() {
     auto options = small_segments;
     options.max_recovered_bytes = rng.below(2'000);
     disk::disk_log log(disk, test_identity, options);
@@ -60,6 +80,12 @@ struct crash_fixture {
       remove_some_segments(log);
     }
   }
+};
+
+/// A disk whose files another process has mapped, so that their pages stay in the cache.
+struct mapped_disk : testkit::virtual_disk {
+  using virtual_disk::virtual_disk;
+  void flush_cache() override {}
 };
 
 } // namespace
@@ -109,6 +135,51 @@ TEST_CASE("after a disk error the log rejects writes and keeps all synced ones")
       env.disk.lose_power();
     disk::disk_log reopened(env.disk, test_identity, small_segments);
     env.check_recovered(reopened.take_recovered_state());
+  }
+}
+
+TEST_CASE("what a restart after a failed sync has recovered or written survives a power failure") {
+  for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+    CAPTURE(seed);
+    crash_fixture env(seed);
+    for (int incarnation = 0; incarnation < 12; ++incarnation)
+      env.run_until_error(1 + env.rng.below(incarnation % 3 == 0 ? 12 : 60)); // also during recovery
+    env.disk.lose_power();
+    env.restart();
+  }
+}
+
+TEST_CASE("what a restart on a full disk after a failed sync has recovered survives a power failure") {
+  for (std::uint64_t seed = 1; seed <= 600; ++seed) {
+    CAPTURE(seed);
+    crash_fixture env(seed);
+    env.restart();
+    env.run_until_error(1 + env.rng.below(60));
+    if (seed % 2 == 0)
+      env.disk.set_write_budget(0);
+    env.disk.set_capacity(0);
+    env.restart();
+    env.disk.lose_power();
+    env.restart();
+  }
+}
+
+TEST_CASE("a batch whose sync has failed becomes durable at a restart, if the cache cannot drop it") {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    CAPTURE(seed);
+    mapped_disk files({seed, 1});
+    {
+      disk::disk_log log(files, test_identity, small_segments);
+      files.fail_at(2, "Input/output error");
+      const raft::storage_write write{raft::hard_state{{1}, {1}}, nullptr, std::nullopt, {make_entry(1, 1)}};
+      REQUIRE_THROWS_AS(persist(log, write), disk::disk_error);
+    }
+    const auto count_entries = [&] {
+      return disk::disk_log(files, test_identity, small_segments).take_recovered_state().entries.size();
+    };
+    REQUIRE(count_entries() == 1);
+    files.lose_power();
+    CHECK(count_entries() == 1);
   }
 }
 
