@@ -1,5 +1,6 @@
 #include "actors/net/stream.hpp"
 
+#include "actors/net/certified_streams.hpp"
 #include "actors/net/paced_executor.hpp"
 #include "actors/net/tls.hpp"
 
@@ -41,9 +42,11 @@ class socket_stream : public stream {
     socket_stream::socket().non_blocking(true, ignored);
   }
   ~socket_stream() override {
-    // Otherwise OpenSSL drops the session from its cache, and clients without tickets cannot resume it.
-    if constexpr (std::is_same_v<Socket, tls_stream>)
+    if constexpr (std::is_same_v<Socket, tls_stream>) {
+      certified_streams::remove(*this);
+      // Otherwise OpenSSL drops the session from its cache, and clients without tickets cannot resume it.
       SSL_set_shutdown(socket_.native_handle(), SSL_SENT_SHUTDOWN);
+    }
   }
 
   void read_some(asio::mutable_buffer buffer, handler on_done) override {
@@ -119,18 +122,36 @@ bool set_expected_host(SSL* ssl, const std::string& host) {
   return !host.empty() && X509_VERIFY_PARAM_set1_host(parameters, host.data(), host.size()) == 1;
 }
 
-void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::handshake_type side,
-                     handshake_handler on_done) {
+/// Returns null if the context was replaced during the handshake, by one that does not trust the other end.
+std::unique_ptr<stream> complete_handshake(tls_stream socket, asio::ssl::context& tls) {
+  const SSL* const connection = socket.native_handle();
+  auto authorities = authorities_of(connection);
+  auto established = std::make_unique<socket_stream<tls_stream>>(std::move(socket));
+  if (authorities.empty())
+    return established;
+  const std::lock_guard lock(tls_context_mutex);
+  if (SSL_get_SSL_CTX(connection) != tls.native_handle() &&
+      !std::ranges::includes(trusted_authorities(tls.native_handle()), authorities))
+    return nullptr;
+  certified_streams::add(*established, tls, std::move(authorities));
+  return established;
+}
+
+void start_handshake(const std::shared_ptr<tls_stream>& socket, asio::ssl::context& tls,
+                     tls_stream::handshake_type side, handshake_handler on_done) {
   const auto timeout = std::make_shared<asio::steady_timer>(socket->get_executor(), handshake_timeout);
   timeout->async_wait([socket](boost::system::error_code cancelled) {
     boost::system::error_code ignored;
     if (!cancelled)
       socket->next_layer().close(ignored);
   });
-  auto on_finished = [socket, timeout, done = std::move(on_done)](boost::system::error_code error) {
+  auto on_finished = [socket, &tls, timeout, done = std::move(on_done)](boost::system::error_code error) {
     timeout->cancel();
-    if (!error)
-      return done(std::make_unique<socket_stream<tls_stream>>(std::move(*socket)), error);
+    if (!error) {
+      auto established = complete_handshake(std::move(*socket), tls);
+      error = established ? error : verify_error(X509_V_ERR_CERT_UNTRUSTED);
+      return done(std::move(established), error);
+    }
     const auto result = SSL_get_verify_result(socket->native_handle());
     done(nullptr, result == X509_V_OK ? error : verify_error(result));
   };
@@ -142,6 +163,8 @@ void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::hand
 } // namespace
 
 void stream::close() {
+  if (is_encrypted())
+    certified_streams::remove(*this);
   boost::system::error_code ignored;
   socket().shutdown(asio::ip::tcp::socket::shutdown_both, ignored);
   socket().close(ignored);
@@ -154,7 +177,7 @@ std::unique_ptr<stream> make_plain_stream(asio::ip::tcp::socket tcp_socket) {
 std::weak_ptr<asio::ip::tcp::socket> accept_tls(asio::ip::tcp::socket tcp_socket, asio::ssl::context& tls,
                                                 handshake_handler on_done) {
   const auto socket = make_tls_stream(std::move(tcp_socket), tls);
-  start_handshake(socket, tls_stream::server, std::move(on_done));
+  start_handshake(socket, tls, tls_stream::server, std::move(on_done));
   return std::shared_ptr<asio::ip::tcp::socket>(socket, &socket->next_layer());
 }
 
@@ -165,20 +188,21 @@ void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, 
     host.pop_back();
   const auto client = make_tls_client(std::move(socket), tls, host);
   if (set_expected_host(client->native_handle(), host))
-    return start_handshake(client, tls_stream::client, std::move(on_done));
+    return start_handshake(client, tls, tls_stream::client, std::move(on_done));
   asio::post(client->get_executor(),
              [fail = std::move(on_done)] { fail(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH)); });
 }
 
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                            const std::string& member_name, handshake_handler on_done) {
-  start_handshake(make_tls_client(std::move(socket), tls, member_name), tls_stream::client,
+  start_handshake(make_tls_client(std::move(socket), tls, member_name), tls, tls_stream::client,
                   std::move(on_done));
 }
 
 void replace_tls_context(asio::ssl::context& tls, asio::ssl::context replacement) {
   const std::lock_guard lock(tls_context_mutex);
   tls = std::move(replacement);
+  certified_streams::reset_untrusted(tls, trusted_authorities(tls.native_handle()));
 }
 
 void enable_keepalive(asio::ip::tcp::socket& tcp_socket, std::chrono::seconds timeout) {

@@ -56,8 +56,9 @@ void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, 
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                            const std::string& member_name, handshake_handler on_done);
 
-/// Changes the certificates for new connections, which cannot resume earlier sessions. Other threads may pass
-/// `tls` to the functions above meanwhile, but must not use it otherwise.
+/// Changes the certificates for new connections, which cannot resume earlier sessions, and resets the open
+/// ones whose CA the replacement does not trust. Other threads may pass `tls` to the functions above
+/// meanwhile, but must not use it otherwise.
 void replace_tls_context(asio::ssl::context& tls, asio::ssl::context replacement);
 
 /// Enables TCP keepalive and TCP_USER_TIMEOUT, to detect a host that disappears without closing the

@@ -1,5 +1,7 @@
 #include "actors/net/tls.hpp"
 
+#include "actors/net/authorities.hpp"
+
 #include <fmt/format.h>
 #include <openssl/err.h>
 
@@ -30,6 +32,7 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
   // its own cache and ticket keys, so a client's session cannot be resumed on the peer port.
   constexpr unsigned char session_context[] = "troupe";
   SSL_CTX_set_session_id_context(context.native_handle(), session_context, sizeof session_context);
+  record_verified_chains(context.native_handle());
   // A reload must not wait for a passphrase on the terminal. Asio owns the callback's user data.
   static thread_local bool needs_passphrase;
   needs_passphrase = false;

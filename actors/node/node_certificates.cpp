@@ -1,6 +1,5 @@
 #include "actors/node/node_certificates.hpp"
 
-#include "actors/net/stream.hpp"
 #include "actors/node/problems.hpp"
 
 #include <utility>
@@ -29,7 +28,7 @@ node_certificates::node_certificates(const std::filesystem::path& directory, con
       watched_(
           "peer certificates", {files_.certificate, files_.key, files_.ca}, [this, name] { reload(name); },
           log),
-      context_(net::make_peer_tls_context(files_)), summary_(net::summarize(context_)) {
+      context_(net::make_peer_tls_context(files_)), summary_(net::summarize(context_)), trust_(name) {
   // A machine may start with a wrong date, which is corrected later.
   if (const auto warning =
           net::check_initial_peer_certificate(context_, files_, name, std::chrono::seconds::max());
@@ -40,16 +39,21 @@ node_certificates::node_certificates(const std::filesystem::path& directory, con
 void node_certificates::reload(const std::string& name) {
   auto next = net::make_peer_tls_context(files_);
   net::check_peer_certificate(next, files_, name, std::time(nullptr));
-  summary_ = net::summarize(next);
-  net::replace_tls_context(context_, std::move(next));
+  auto summary = net::summarize(next);
+  trust_.replace(context_, std::move(next), files_, members_);
+  summary_ = std::move(summary);
 }
 
-std::string node_certificates::check() {
+std::string node_certificates::check(const std::map<std::string, member_status>& members) {
+  members_.clear();
+  for (const auto& [name, member] : members)
+    members_.push_back({name, member.address, member.role != node_role::learner});
   watched_.reload_if_changed();
   auto text = net::describe_expiry("peer", summary_.validity, std::time(nullptr));
   if (summary_.ca_validity)
     add_problem(text, net::describe_expiry("CA", *summary_.ca_validity, std::time(nullptr)));
-  if (std::exchange(expiry_, text) != text && !text.empty())
+  add_problem(text, trust_.problem(context_, members_));
+  if (std::exchange(warning_, text) != text && !text.empty())
     log_(log_level::warning, text);
   add_problem(text, watched_.error());
   return text;

@@ -2,7 +2,9 @@
 // The certificates of a `troupe::node`, which change while it runs.
 
 #include "actors/net/certificate_checks.hpp"
+#include "actors/net/peer_trust.hpp"
 #include "actors/net/watched_files.hpp"
+#include "actors/node/types.hpp"
 
 #include <filesystem>
 
@@ -21,7 +23,7 @@ class node_certificates {
   /// Only for the functions of stream.hpp, on any thread; see `net::replace_tls_context`.
   asio::ssl::context& context() { return context_; }
   /// Loads the files again if they have changed. Returns what the status should say, or an empty string.
-  std::string check();
+  std::string check(const std::map<std::string, member_status>& members);
 
  private:
   void reload(const std::string& name);
@@ -31,7 +33,9 @@ class node_certificates {
   net::watched_files watched_;
   asio::ssl::context context_;
   net::certificate_summary summary_;
-  std::string expiry_; ///< the warning that was logged last
+  net::peer_trust trust_;
+  std::vector<net::known_member> members_; ///< as of the current `check`
+  std::string warning_;                    ///< the one that was logged last
 };
 
 } // namespace troupe::actors

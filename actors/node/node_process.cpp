@@ -288,7 +288,7 @@ void node::process::do_upkeep() {
 
 void node::process::check_certificates() {
   is_certificate_check_due_ = false;
-  auto problem = certificates_->check();
+  auto problem = certificates_->check(status().members);
   const std::lock_guard lock(mutex_);
   certificate_problem_ = std::move(problem);
   announce_status();

@@ -286,10 +286,10 @@ TEST_CASE_FIXTURE(tls_fixture,
   start(1);
   CHECK(nodes[1]->submit({"SET", "k", "old"}).get().outcome == outcome::ok);
 
+  nodes[1].reset();
   mount("renewed/a.pem", "renewed/a.key", "renewed/ca.pem");
   await_log("a: reloaded the peer certificates");
   folder = "renewed";
-  nodes[1].reset();
   start(1);
   CHECK(nodes[1]->submit({"SET", "k", "new"}).get().outcome == outcome::ok);
   CHECK(eventually([&] { return nodes[0]->status().problem.empty(); }));

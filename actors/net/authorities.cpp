@@ -1,0 +1,121 @@
+#include "actors/net/authorities.hpp"
+
+#include <openssl/err.h>
+#include <openssl/sha.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstring>
+#include <ctime>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+namespace troupe::net {
+
+namespace {
+
+/// It travels in the session's application data, and so in the encrypted tickets.
+struct verified_chain {
+  std::int64_t expiry = INT64_MAX; ///< of the certificate that expires first, in seconds since the Unix epoch
+  authority_set authorities;
+};
+
+bool store_chain(SSL_SESSION* session, const verified_chain& chain) {
+  std::string bytes(reinterpret_cast<const char*>(&chain.expiry), sizeof chain.expiry);
+  for (const auto& key : chain.authorities)
+    bytes += key;
+  return SSL_SESSION_set1_ticket_appdata(session, bytes.data(), bytes.size()) == 1;
+}
+
+verified_chain load_chain(SSL_SESSION* session) {
+  verified_chain chain;
+  void* data = nullptr;
+  std::size_t size = 0;
+  SSL_SESSION_get0_ticket_appdata(session, &data, &size);
+  if (size < sizeof chain.expiry)
+    return chain;
+  std::memcpy(&chain.expiry, data, sizeof chain.expiry);
+  const std::string_view bytes(static_cast<const char*>(data), size);
+  for (auto at = sizeof chain.expiry; at < size; at += SHA256_DIGEST_LENGTH)
+    chain.authorities.emplace(bytes.substr(at, SHA256_DIGEST_LENGTH));
+  return chain;
+}
+
+std::string key_digest(const X509* certificate) {
+  std::string digest(SHA256_DIGEST_LENGTH, '\0');
+  X509_pubkey_digest(certificate, EVP_sha256(), reinterpret_cast<unsigned char*>(digest.data()), nullptr);
+  return digest;
+}
+
+int verify_and_record(X509_STORE_CTX* verifier, void*) {
+  if (X509_verify_cert(verifier) != 1)
+    return 0;
+  verified_chain chain;
+  const auto* const certificates = X509_STORE_CTX_get0_chain(verifier);
+  for (int n = 0; n < sk_X509_num(certificates); ++n) {
+    const X509* const certificate = sk_X509_value(certificates, n);
+    std::tm end{};
+    ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end);
+    chain.expiry = std::min<std::int64_t>(chain.expiry, ::timegm(&end));
+    if (n >= X509_STORE_CTX_get_num_untrusted(verifier))
+      chain.authorities.insert(key_digest(certificate));
+  }
+  auto* const session = SSL_get_session(
+      static_cast<SSL*>(X509_STORE_CTX_get_ex_data(verifier, SSL_get_ex_data_X509_STORE_CTX_idx())));
+  // For the session cache, which serves clients without tickets. It counts the last second as valid.
+  const auto remaining = chain.expiry - std::time(nullptr) - 1;
+  SSL_SESSION_set_timeout(session, std::clamp<long>(remaining, 0, SSL_SESSION_get_timeout(session)));
+  return store_chain(session, chain) ? 1 : 0;
+}
+
+/// A timeout would not do for tickets, because each resumption issues one whose timeout starts again.
+SSL_TICKET_RETURN judge_ticket(SSL*, SSL_SESSION* session, const unsigned char*, std::size_t,
+                               SSL_TICKET_STATUS status, void*) {
+  const bool is_decrypted = status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW;
+  if (!is_decrypted || load_chain(session).expiry <= std::time(nullptr))
+    return SSL_TICKET_RETURN_IGNORE_RENEW;
+  return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
+}
+
+using certificate_ptr = std::unique_ptr<X509, decltype(&X509_free)>;
+
+std::vector<certificate_ptr> trusted_certificates(SSL_CTX* tls) {
+  std::vector<certificate_ptr> certificates;
+  auto* const all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(tls));
+  for (int n = 0; n < sk_X509_num(all); ++n)
+    certificates.emplace_back(sk_X509_value(all, n), X509_free);
+  sk_X509_free(all);
+  return certificates;
+}
+
+} // namespace
+
+void record_verified_chains(SSL_CTX* tls) {
+  SSL_CTX_set_cert_verify_callback(tls, verify_and_record, nullptr);
+  SSL_CTX_set_session_ticket_cb(tls, nullptr, judge_ticket, nullptr);
+}
+
+authority_set authorities_of(const SSL* connection) {
+  return load_chain(SSL_get_session(connection)).authorities;
+}
+
+authority_set trusted_authorities(SSL_CTX* tls) {
+  authority_set keys;
+  for (const auto& certificate : trusted_certificates(tls))
+    keys.insert(key_digest(certificate.get()));
+  return keys;
+}
+
+bool shares_authority(SSL_CTX* tls, SSL_CTX* other) {
+  const auto others = trusted_certificates(other);
+  bool is_shared = false;
+  for (const auto& own : trusted_certificates(tls))
+    for (const auto& theirs : others)
+      is_shared = is_shared || key_digest(own.get()) == key_digest(theirs.get()) ||
+                  X509_verify(own.get(), X509_get0_pubkey(theirs.get())) == 1;
+  ERR_clear_error(); // Asio would report the failed verifications later
+  return is_shared;
+}
+
+} // namespace troupe::net
