@@ -121,6 +121,7 @@ class running_server {
   bool refuse_new_member(const cluster::link_event& event);
   void record_trace(duration length, const recording::member_names& names,
                     const recording::done_callback& on_done);
+  cluster::restart_obstacle find_restart_obstacle();
   void on_status(resp::server_state& clients);
   void on_members_changed(std::vector<cluster::peer_info> members);
   void on_data_loss(replica_id member, const std::string& evidence);
@@ -279,7 +280,7 @@ actors::server_hooks running_server::hooks() {
           .router = {.on_applying = common::set_applying_entry,
                      .on_members_changed = std::bind_front(&running_server::on_members_changed, this),
                      .read_process_stats = read_process_stats,
-                     .find_restart_obstacle = [this] { return restart_check_.obstacle(); },
+                     .find_restart_obstacle = std::bind_front(&running_server::find_restart_obstacle, this),
                      .record_trace = std::bind_front(&running_server::record_trace, this)},
           .run_other_actors = [this] { return loop_.run_nested(); }};
 }
@@ -326,6 +327,7 @@ std::string running_server::describe_exception(const std::exception& error) {
 
 void running_server::on_users_changed(const resp::user_directory& users) {
   warn_without_password(*users.table());
+  services_.security().set_users(users.replicated());
   if (http_)
     http_->set_users(users.table());
   const auto& current = users.replicated();
@@ -403,12 +405,23 @@ void running_server::warn_without_password(const store::user_table& users) {
               "send CONFIG SET requirepass from inside");
 }
 
+cluster::restart_obstacle running_server::find_restart_obstacle() {
+  return services_.security().has_refused_peer_files() ? cluster::restart_obstacle::credentials
+                                                       : restart_check_.obstacle();
+}
+
 void running_server::on_status(resp::server_state& clients) {
+  clients.process_problems() = services_.security().problems();
   services_.health().on_status(clients);
   if (clients.node().get_stats().saves.last_index > 0)
     restart_check_.expect_snapshot();
   const auto& status = clients.node().get_cluster_status();
   log_leader(status);
+  std::vector<net::known_member> members;
+  for (const auto& member : status.members)
+    members.push_back({member.name, member.address, member.role == resp::member_role::voter});
+  if (!members.empty()) // as during a load
+    services_.security().set_members(std::move(members));
   has_caught_up_ = has_caught_up_ || status.has_caught_up;
   if (node_.must_record_open_gate(status.has_caught_up, status.is_forming))
     update_directory([this](auto& files) { node_.record_open_gate(files); }); // the next start tries again

@@ -30,6 +30,7 @@ waiting_node::waiting_node(server_arguments& arguments, disk::log_identity ident
                   std::bind_front(host_.log, log_level::info)}),
       clients_(listen(arguments), sockets_, std::bind_front(&waiting_node::on_requests, this),
                monotonic_now(), std::chrono::milliseconds(host_.wall_clock().ms)) {
+  services.security().set_users(users);
   clients_.server().node().users().restore(std::move(users));
   set_password(services.password());
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});

@@ -8,8 +8,8 @@
 
 namespace troupe::common {
 
-/// For the client port. A client certificate is optional; one signed by the CA replaces the password. Returns
-/// nullopt without files.
+/// For the client port. A client certificate is optional; see `resp::certificate_policy`. Returns nullopt
+/// without files.
 std::optional<asio::ssl::context> client_listener_tls(const std::optional<net::tls_files>& files);
 /// For outbound connections: verifies the server against the CA. Returns nullopt without a CA.
 std::optional<asio::ssl::context> outbound_tls(const net::tls_files& files);

@@ -1,6 +1,7 @@
 #include "server/net/http_server.hpp"
 
 #include "actors/net/descriptors.hpp"
+#include "actors/net/same_user.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/acl/password.hpp"
 #include "server/store/text/ascii.hpp"
@@ -113,7 +114,7 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
     const bool is_public = found && found->is_public;
     if (!is_public && is_loopback_ && !is_local_host(view(parsed[http::field::host])))
       return send_error("403 Forbidden", "Invalid Host header: use localhost (DNS rebinding protection).");
-    if (!is_public && !is_loopback_ && !is_authorized(parsed))
+    if (!is_public && !is_authorized(parsed))
       return refuse_unauthorized();
     if (parsed.method() != http::verb::get)
       return send_error("405 Method Not Allowed", "Only GET is supported.");
@@ -122,18 +123,20 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
     send_response(found->status, found, parsed.keep_alive());
   }
 
+  /// The server's own Unix user can read its data directory anyway.
   bool is_authorized(const request& parsed) const {
-    return server_.accepts(view(parsed[http::field::authorization]), stream_->peer_common_name());
+    return server_.accepts(view(parsed[http::field::authorization]), stream_->peer_common_name(),
+                           is_loopback_) ||
+           (is_loopback_ && check_same_user(stream_->socket()).outcome == user_verdict::kind::same);
   }
 
   void refuse_unauthorized() {
     const bool lacks_certificate = server_.certificates_.is_required() && !stream_->peer_common_name();
     if (lacks_certificate)
       server_.handshakes_.log_missing_certificate(*stream_);
-    send_error("401 Unauthorized",
-               lacks_certificate
-                   ? "A client certificate is required, because tls-auth-clients is yes."
-                   : "Authenticate as a user that may run INFO, or present a client certificate.");
+    send_error("401 Unauthorized", lacks_certificate
+                                       ? "A client certificate is required, because tls-auth-clients is yes."
+                                       : "Authenticate as a user that may run INFO.");
   }
 
   void send_error(std::string_view status, std::string_view reason) {
@@ -224,10 +227,8 @@ void http_server::set_users(store::user_table_ptr users) {
   users_ = std::move(users);
 }
 
-bool http_server::accepts(std::string_view authorization,
-                          const std::optional<std::string>& certificate_name) {
-  if (certificate_name && certificates_.logs_in_as_default())
-    return true;
+bool http_server::accepts(std::string_view authorization, const std::optional<std::string>& certificate_name,
+                          bool is_local) {
   if (!certificate_name && certificates_.is_required())
     return false;
   const auto credentials = decode_basic_authorization(authorization);
@@ -239,6 +240,9 @@ bool http_server::accepts(std::string_view authorization,
     return user && user->is_enabled &&
            !check_permission(*user, info_command, std::span(&info_command.name, 1));
   };
+  if (const auto& usual = users_->default_user();
+      (is_local || certificate_name) && usual->has_nopass && may_run_info(usual))
+    return true;
   const auto certified = certificate_name ? certificates_.user_of(*certificate_name) : "";
   if (!certified.empty() && may_run_info(users_->find(certified)))
     return true;

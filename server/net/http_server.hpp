@@ -27,8 +27,8 @@ namespace troupe::net {
 /// It runs on its own thread, so requests do not hold up clients or Raft. That thread must keep the normal
 /// priority: the sockets of a killed process stay open, and delay the failover, until each thread has run.
 ///
-/// Loopback clients need no authentication. Remote clients must present a certificate that `tls` trusts, or
-/// use Basic authentication with a password of an ACL user that may run INFO. `certificates` can demand both.
+/// A client must be an ACL user that may run INFO. It logs in by the rules of the client port, with Basic
+/// authentication for a password. Local processes of the server's own Unix user need no login.
 class http_server {
  public:
   /// @param tls  null for plaintext; must outlive the server
@@ -50,7 +50,7 @@ class http_server {
   /// Sets a health probe, which needs no authentication. Thread-safe.
   /// @param failure  empty for status 200; otherwise the body of status 503
   void publish_probe(const std::string& path, const std::string& failure);
-  /// Until the first call, remote clients need a certificate. Thread-safe.
+  /// Until the first call, there is only `default`, without a password. Thread-safe.
   void set_users(store::user_table_ptr users);
 
  private:
@@ -68,7 +68,8 @@ class http_server {
   document_ptr find(const std::string& path);
   /// @param authorization  the value of that header
   /// @param certificate_name  nullopt if the client has presented no certificate
-  bool accepts(std::string_view authorization, const std::optional<std::string>& certificate_name);
+  bool accepts(std::string_view authorization, const std::optional<std::string>& certificate_name,
+               bool is_local);
 
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};

@@ -13,7 +13,7 @@ struct certificate_policy {
     optional,
     no ///< it is not requested
   };
-  mode auth_clients = mode::login;
+  mode auth_clients = mode::optional;
   bool names_user = false; ///< a certificate logs in as the user that its common name names, and as no other
 
   bool is_required() const { return auth_clients == mode::yes; }

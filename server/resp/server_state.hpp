@@ -65,6 +65,8 @@ class server_state {
   peer_clients& peers() { return peers_; }
   client_tracking& tracking() { return tracking_; }
   std::vector<awaited_effect>& awaited_effects() { return awaited_effects_; }
+  /// What the process around this server has found, for the status. Such problems make no write fail.
+  std::vector<std::string>& process_problems() { return process_problems_; }
   snapshot_request next_snapshot_request() { return {++snapshot_requests_}; }
 
   // ---- changes that concern several parts
@@ -110,6 +112,7 @@ class server_state {
   peer_clients peers_{backend_, clients_, channels_, is_redis_cluster(settings_.topology)};
   client_tracking tracking_{settings_, backend_, clients_, peers_};
   std::vector<awaited_effect> awaited_effects_;
+  std::vector<std::string> process_problems_;
   std::uint64_t snapshot_requests_ = 0;
 
   monotonic_micros started_ = backend_.now();

@@ -277,18 +277,18 @@ void add_startup_options(CLI::App& app, server_arguments& args, raw_options& raw
        "server certificate (PEM); requires clients to use TLS"},
       {"--tls-key", text("FILE", raw.tls.key), "private key of the server certificate (PEM)"},
       {"--tls-ca", text("FILE", raw.tls.ca),
-       "CA (PEM) of the clients' certificates"},
+       "CA (PEM) of the clients' certificates, which must not be that of the peers"},
       {"--tls-auth-clients",
        choice(clients.certificates.auth_clients, {{"login", auth_mode::login}, {"yes", auth_mode::yes},
-                                                  {"optional", auth_mode::optional}, {"no", auth_mode::no}}, "login"),
-       "login: a client with a certificate is user default, and needs no password. As in Valkey, the other "
-       "values never let it replace the password; yes requires a certificate, and no does not ask for one"},
+                                                  {"optional", auth_mode::optional}, {"no", auth_mode::no}}, "optional"),
+       "whether clients need a certificate. As in Valkey, it does not replace the password, except with login: "
+       "a certificate is then optional, and logs the client in as user default"},
       {"--tls-auth-clients-user", choice(clients.certificates.names_user, {{"off", false}, {"CN", true}}, "off"),
-       "CN: a certificate logs in as the user that its common name names, instead of default"}});
+       "CN: a certificate logs in as the user that its common name names, without a password"}});
   add("Monitoring", {
       {"--http-port", port(args.http_port),
-       "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a password or a "
-       "certificate, except for the first two"},
+       "port for /livez, /readyz, the dashboard and Prometheus /metrics; the last two need a login, as "
+       "on the client port, except from the server's own Unix user"},
       {"--log-level",
        choice(args.log_level, {{"error", log_level::error}, {"warning", log_level::warning},
                                {"info", log_level::info}, {"debug", log_level::debug}}, "info"),

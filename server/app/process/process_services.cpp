@@ -2,6 +2,7 @@
 
 #include "server/app/monitoring/live_page.hpp"
 #include "server/app/process/timer_threads.hpp"
+#include "server/resp/node/user_directory.hpp"
 
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
@@ -25,6 +26,9 @@ std::unique_ptr<net::http_server> start_http(const server_arguments& arguments, 
     return nullptr;
   auto http = std::make_unique<net::http_server>(tls, arguments.clients.certificates,
                                                  std::bind_front(host.log, actors::log_level::warning));
+  resp::user_directory users; // until the node knows those of its cluster
+  users.set_node_password(arguments.clients.password);
+  http->set_users(users.table());
   http->publish("/", "text/html; charset=utf-8", std::string(live_page()));
   http->publish_probe("/livez", "");
   http->publish_probe("/readyz", "the node is starting");

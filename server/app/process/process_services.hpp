@@ -29,6 +29,8 @@ class process_services {
   asio::ssl::context* client_tls() { return credentials_.client_tls(); }
   asio::ssl::context* peer_tls() { return credentials_.peer_tls(); }
   std::string password() const { return credentials_.password(); }
+  /// Only for its functions that are thread-safe.
+  app::credentials& security() { return credentials_; }
   /// Null without `--http-port`.
   net::http_server* http() { return http_.get(); }
   health_monitor& health() { return health_; }

@@ -1,7 +1,9 @@
 #include "server/app/security/credentials.hpp"
 
+#include "actors/net/authorities.hpp"
 #include "actors/net/stream.hpp"
 #include "server/common/passwords.hpp"
+#include "server/store/acl/password.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -29,10 +31,26 @@ bool is_valid_for(asio::ssl::context& tls, const std::string& name) {
          X509_check_ip_asc(certificate, name.c_str(), 0) == 1;
 }
 
+/// Throws usage_error if a client's certificate could pass for a peer's. Either context may be null.
+void check_separate_authorities(asio::ssl::context* clients, asio::ssl::context* peers) {
+  if (clients && peers && net::shares_authority(clients->native_handle(), peers->native_handle()))
+    throw usage_error("--tls-ca and --peer-certs share a CA, so any client with a certificate could join the "
+                      "cluster. Issue the clients' certificates from a CA of their own: troupe-admin "
+                      "certificates NEW-DIRECTORY NAME...");
+}
+
+/// Whether the cluster stores passwords for the user, which may be null. A node then ignores its own.
+bool has_stored_passwords(const store::user_ptr& user) { return user && !user->has_nopass; }
+
+bool is_overridden(const std::string& password, const store::user_ptr& user) {
+  return !password.empty() && has_stored_passwords(user) &&
+         !has_password(*user, store::hash_password(password));
+}
+
 } // namespace
 
 credentials::credentials(const server_arguments& arguments, const actors::host& host) try
-    : host_(host), password_(arguments.clients.password) {
+    : host_(host), trust_(arguments.clients.name), password_(arguments.clients.password) {
   if (const auto& files = arguments.tls) {
     add_group("TLS certificates for clients", {files->certificate, files->key, files->ca},
               std::bind_front(&credentials::reload_client_tls, this, *files));
@@ -54,6 +72,7 @@ credentials::credentials(const server_arguments& arguments, const actors::host& 
       host_.log(log_level::warning, warning);
     peer_.summary = net::summarize(*peer_.context);
   }
+  check_separate_authorities(client_tls(), peer_tls());
   if (const auto& path = arguments.password_file; !path.empty() && !net::watched_files::is_stream(path)) {
     add_group("password file", {path}, std::bind_front(&credentials::reload_password, this, path));
     reload_password(path);
@@ -71,21 +90,62 @@ void credentials::add_group(std::string description, std::vector<std::string> pa
 }
 
 std::string credentials::password() const {
-  const std::lock_guard lock(password_mutex_);
+  const std::lock_guard lock(mutex_);
   return password_;
+}
+
+void credentials::set_users(const store::user_table_ptr& replicated) {
+  const std::lock_guard lock(mutex_);
+  const auto previous = std::exchange(default_user_, replicated ? replicated->default_user() : nullptr);
+  if (is_overridden(password_, default_user_) && !is_overridden(password_, previous))
+    host_.log(log_level::warning, "the password that this node was given has no effect, because the cluster "
+                                  "stores other passwords for the user default");
+}
+
+void credentials::set_members(std::vector<net::known_member> members) {
+  const std::lock_guard lock(mutex_);
+  members_ = std::move(members);
+}
+
+std::vector<net::known_member> credentials::members() const {
+  const std::lock_guard lock(mutex_);
+  return members_;
+}
+
+std::vector<std::string> credentials::problems() const {
+  const std::lock_guard lock(mutex_);
+  return problems_;
+}
+
+void credentials::update_problems() {
+  std::vector<std::string> found;
+  for (const auto& group : groups_)
+    found.push_back(group.error());
+  const auto distrust = peer_.context ? trust_.problem(*peer_.context, members()) : "";
+  if (std::exchange(distrust_, distrust) != distrust && !distrust.empty())
+    host_.log(log_level::warning, distrust);
+  found.push_back(distrust);
+  std::erase(found, "");
+  const std::lock_guard lock(mutex_);
+  problems_ = std::move(found);
 }
 
 void credentials::reload() {
   if (groups_.empty())
     host_.log(log_level::info, "there are no certificate or password files to reload");
   std::ranges::for_each(groups_, &net::watched_files::reload);
+  update_problems();
 }
 
-void credentials::reload_changed() { std::ranges::for_each(groups_, &net::watched_files::reload_if_changed); }
+void credentials::reload_changed() {
+  std::ranges::for_each(groups_, &net::watched_files::reload_if_changed);
+  update_problems();
+}
 
 void credentials::reload_client_tls(const net::tls_files& files) {
   auto context = common::client_listener_tls(files).value();
   check_client_port_certificate(context, files);
+  check_separate_authorities(&context, peer_tls());
   auto summary = net::summarize(context);
   const auto& current = client_.summary.names;
   const auto is_kept = [&](const std::string& name) {
@@ -102,13 +162,27 @@ void credentials::reload_client_tls(const net::tls_files& files) {
 void credentials::reload_peer_tls(const net::tls_files& files, const std::string& node_name) {
   auto context = common::peer_tls_context(files).value();
   net::check_peer_certificate(context, files, node_name, std::time(nullptr));
-  peer_.summary = net::summarize(context);
-  net::replace_tls_context(*peer_.context, std::move(context));
+  check_separate_authorities(client_tls(), &context);
+  auto summary = net::summarize(context);
+  try {
+    trust_.replace(*peer_.context, std::move(context), files, members());
+  } catch (const net::tls_error&) {
+    has_refused_peer_files_ = true;
+    throw;
+  }
+  has_refused_peer_files_ = false;
+  peer_.summary = std::move(summary);
 }
 
 void credentials::reload_password(const std::string& path) {
   auto password = common::read_password(path);
-  const std::lock_guard lock(password_mutex_);
+  const std::lock_guard lock(mutex_);
+  if (password != password_ && has_stored_passwords(default_user_) &&
+      (is_overridden(password, default_user_) || !is_overridden(password_, default_user_)))
+    throw usage_error(
+        fmt::format("{}: the cluster stores the passwords of the user default, so this file cannot "
+                    "replace one. Do that with ACL SETUSER default >NEW <OLD",
+                    path));
   password_ = std::move(password);
 }
 

@@ -154,6 +154,8 @@ std::vector<problem> find_problems(server_state& server) {
     problems.push_back({std::string(draining_reason)});
   if (server.settings().is_shard() && !server.node().loading())
     add_shard_problems(server, problems);
+  for (const auto& text : server.process_problems())
+    problems.push_back({text});
   if (server.is_paused(true))
     problems.push_back({"CLIENT PAUSE holds back writes", write_failure::paused});
   if (server.connections().size() >= server.settings().max_clients)

@@ -148,15 +148,16 @@ TEST_CASE("tls: messages for a member go only to the holder of that member's cer
 }
 
 TEST_CASE("tls: every listener resumes sessions, and the client certificate still authenticates") {
-  const credentials files;
+  const credentials files, peers;
   const auto sentinel_port = tcp_listener().port();
   server_process server, peer;
-  form_cluster({{server,
-                 "alpha",
-                 {"--peer-certs", files.path(), "--password-file", files / "password", "--tls-cert",
-                  files / "alpha.pem", "--tls-key", files / "alpha.key", "--tls-ca", files / "ca.pem",
-                  "--http-port", "0", "--sentinel-port", std::to_string(sentinel_port)}},
-                {peer, "beta", {"--peer-certs", files.path()}}});
+  form_cluster(
+      {{server,
+        "alpha",
+        {"--peer-certs", peers.path(), "--tls-auth-clients", "login", "--password-file", files / "password",
+         "--tls-cert", files / "alpha.pem", "--tls-key", files / "alpha.key", "--tls-ca", files / "ca.pem",
+         "--http-port", "0", "--sentinel-port", std::to_string(sentinel_port)}},
+       {peer, "beta", {"--peer-certs", peers.path()}}});
   for (const auto options :
        std::initializer_list<std::uint64_t>{0, SSL_OP_NO_TLSv1_3, SSL_OP_NO_TLSv1_3 | SSL_OP_NO_TICKET}) {
     CAPTURE(options);
@@ -169,7 +170,7 @@ TEST_CASE("tls: every listener resumes sessions, and the client certificate stil
   std::string hello;
   troupe::peer::append_frame(
       hello, troupe::peer::introduction{{troupe::peer::peer_protocol_version, "another", {7}, "beta", 1}});
-  check_resumption(files.context("beta"), server.peer_port(), hello, "got another");
+  check_resumption(peers.context("beta"), server.peer_port(), hello, "got another");
 }
 
 TEST_CASE("tls: with tls-auth-clients yes, a certificate does not replace the password") {

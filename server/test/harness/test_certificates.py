@@ -43,6 +43,11 @@ def ca(cluster):
 
 
 @pytest.fixture
+def client_ca(cluster):
+    return Authority(cluster, "clients")
+
+
+@pytest.fixture
 def pair(cluster, ca):
     return cluster.add_group("a", "--peer-certs", ca.directory, numbers=[1, 2])
 
@@ -88,9 +93,9 @@ def test_a_node_waits_for_a_certificate_that_is_about_to_become_valid(ca, pair):
 
 
 @pytest.mark.parametrize("defect, reason", [({"usages": "clientAuth"}, "serverAuth"), ({"end": -60}, "expired at")])
-def test_a_bad_certificate_for_clients_costs_no_vote(cluster, ca, pair, defect, reason):
-    ca.issue("127.0.0.1", **defect)
-    pair[0].arguments += ca.client_port_options()
+def test_a_bad_certificate_for_clients_costs_no_vote(cluster, client_ca, pair, defect, reason):
+    client_ca.issue("127.0.0.1", **defect)
+    pair[0].arguments += client_ca.client_port_options()
     await_log(pair[0].start(), f"warning: TLS handshakes with clients may fail.*{reason}")
     pair[1].start()
     cluster.wait("a write", lambda: pair[1].call("SET", "key", "value"))
@@ -100,17 +105,17 @@ def test_a_bad_certificate_for_clients_costs_no_vote(cluster, ca, pair, defect, 
     assert "may not come back" not in pair[0].output()
 
 
-def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluster, ca, pair):
+def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluster, ca, client_ca, pair):
     http, sentinel = cluster.reserve_port(), cluster.reserve_port()
     node, peer = pair
-    node.arguments += [*ca.client_port_options(), "--http-port", http, "--sentinel-port", sentinel]
+    node.arguments += [*client_ca.client_port_options(), "--http-port", http, "--sentinel-port", sentinel]
     peer.start()
     await_log(node.start(), "redis-cli")
-    ca.issue("a2", end=-60)
-    context = ssl.create_default_context(cafile=ca / "ca.pem")
-    context.check_hostname = False
-    context.load_cert_chain(ca / "a2.pem", ca / "a2.key")
-    for port in (node.port, sentinel, http, node.port + 10000):
+    for port, issuer in (node.port, client_ca), (sentinel, client_ca), (http, client_ca), (node.port + 10000, ca):
+        issuer.issue("a2", end=-60)
+        context = ssl.create_default_context(cafile=issuer / "ca.pem")
+        context.check_hostname = False
+        context.load_cert_chain(issuer / "a2.pem", issuer / "a2.key")
         socket.create_connection((node.host, port)).close()
         for _ in range(5):
             with contextlib.suppress(OSError), context.wrap_socket(socket.create_connection((node.host, port))) as client:
@@ -122,13 +127,13 @@ def test_every_port_logs_a_refused_certificate_once_and_a_port_scan_never(cluste
         assert reasons == ["certificate verify failed: certificate has expired", "the other end does not use TLS"]
 
 
-def test_a_client_without_a_required_certificate_is_logged_once(cluster, ca, pair):
+def test_a_client_without_a_required_certificate_is_logged_once(cluster, client_ca, pair):
     sentinel = cluster.reserve_port()
     node, peer = pair
-    node.arguments += [*ca.client_port_options(), "--tls-auth-clients", "yes", "--sentinel-port", sentinel]
+    node.arguments += [*client_ca.client_port_options(), "--tls-auth-clients", "yes", "--sentinel-port", sentinel]
     peer.start()
     await_log(node.start(), "redis-cli")
-    context = ssl.create_default_context(cafile=ca / "ca.pem")
+    context = ssl.create_default_context(cafile=client_ca / "ca.pem")
     context.check_hostname = False
     for port in (node.port, sentinel):
         for _ in range(5):

@@ -78,7 +78,9 @@ def test_nodes_of_one_user_form_a_cluster_from_separate_user_namespaces(cluster)
 def test_nodes_of_one_user_form_a_cluster_in_a_container(cluster, user):
     container = ["unshare", f"--map-user={user}", f"--map-group={user}", "--keep-caps", "--net", "--pid",
                  "--kill-child"]
-    require(cluster, [*container, "ip", "link", "set", "lo", "up"])
+    require(cluster, container)
+    if not shutil.which("ip"):
+        pytest.skip("this machine lacks ip")
     commands = [" ".join(map(str, node.command_line())) for node in cluster.add_group("a")]
     script = f"ip link set lo up; {' & '.join(commands)}"
     await_log(Process(cluster, "container", [*container, "sh", "-c", script]).start(), "the leader is")

@@ -214,8 +214,8 @@ TEST_CASE("commands require authentication when a password is set") {
   CHECK(fixture.send("HELLO 3 AUTH default secret\r\nPING\r\n").ends_with("*0\r\n+PONG\r\n"));
 }
 
-TEST_CASE("a client with a certificate needs no password, even after RESET") {
-  redis_fixture fixture({.password = "secret"});
+TEST_CASE("with tls-auth-clients login, a client with a certificate needs no password, even after RESET") {
+  redis_fixture fixture({.password = "secret", .certificates = {resp::certificate_policy::mode::login}});
   resp::connection& client = fixture.connect("10.0.0.1:5", true);
   CHECK(fixture.send(client, "PING\r\nRESET\r\nPING\r\n") == "+PONG\r\n+RESET\r\n+PONG\r\n");
 }
@@ -261,7 +261,8 @@ TEST_CASE("a certificate replaces the password only of the user that the policy 
         fixture.server.clients().add({9, "10.0.0.1:5", "", resp::service::data, true, common_name}).login;
     return login.is_authenticated() ? login.user().name : "nobody";
   };
-  CHECK(user_of({}, "app") == "default");
+  CHECK(user_of({}, "app") == "nobody");
+  CHECK(user_of({mode::login}, "app") == "default");
   CHECK(user_of({mode::yes}, "app") == "nobody");
   CHECK(user_of({mode::optional}, "default") == "nobody");
   for (const auto auth_clients : {mode::login, mode::yes}) {
