@@ -20,4 +20,8 @@ std::optional<open_session> decode_open_session(const raft::entry_data& data);
 std::optional<open_session> decode_open_session(const raft::entry& entry);
 std::optional<admit_member> decode_admit_member(const raft::entry_data& data);
 
+/// Whether the entry has an administrative operation as version 1 of a node's directory stores it: as a
+/// command with a flag. `decode_node_request` converts it.
+bool has_version_1_operation(const raft::entry& entry);
+
 } // namespace troupe

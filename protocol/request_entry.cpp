@@ -3,6 +3,8 @@
 #include "protocol/encoding.hpp"
 #include "protocol/node_entries.hpp"
 
+#include <utility>
+
 namespace troupe {
 
 namespace {
@@ -28,6 +30,31 @@ std::optional<Content> decode_marked(const raft::entry_data& data, std::uint32_t
   return in.is_at_end() ? std::optional(std::move(content)) : std::nullopt;
 }
 
+/// The commands are `compare_states` and `remove_member NAME LAST_ID REACHABLE_ID...`.
+std::optional<admin_operation> parse_version_1_operation(const command& words) {
+  if (words.size() == 1 && words[0] == "compare_states")
+    return compare_states{};
+  if (words.size() < 3 || words[0] != "remove_member")
+    return std::nullopt;
+  std::vector<replica_id> ids;
+  for (std::size_t word = 2; word < words.size(); ++word)
+    if (const auto id = parse_replica_id(words[word]))
+      ids.push_back(*id);
+    else
+      return std::nullopt;
+  return remove_member{std::string(words[1]), ids.front(), {ids.begin() + 1, ids.end()}};
+}
+
+/// Reads what follows the sequence. Only version 1 has anything there after a command.
+void read_operation(encoding::reader& in, node_request& request) {
+  if (request.command.empty())
+    return encoding::serializer<decltype(request.admin)>::read(in, request.admin);
+  encoding::added<1, bool> is_operation;
+  encoding::serializer<decltype(is_operation)>::read(in, is_operation);
+  if (is_operation.value)
+    request.admin.value = parse_version_1_operation(std::exchange(request.command, {}));
+}
+
 } // namespace
 
 raft::entry_data encode_request(const client_request& request) { return encoding::to_entry_data(request); }
@@ -44,7 +71,7 @@ std::optional<node_request> decode_node_request(const raft::entry_data& data) {
   const bool must_have_sequence = !in.is_at_end();
   if (must_have_sequence) {
     encoding::serializer<decltype(request->sequence)>::read(in, request->sequence);
-    encoding::serializer<decltype(request->admin)>::read(in, request->admin);
+    read_operation(in, *request);
   }
   if (!in.is_at_end() || !request->is_valid() || request->sequence.has_value() != must_have_sequence)
     request.reset();
@@ -66,6 +93,12 @@ std::optional<node_request> decode_node_request(const raft::entry& entry) {
 std::optional<client_request> decode_request(const raft::entry& entry) {
   const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
   return data ? decode_request(*data) : std::nullopt;
+}
+
+bool has_version_1_operation(const raft::entry& entry) {
+  const auto request = decode_node_request(entry);
+  return request && request->admin.value &&
+         encode_node_request(*request).view() != std::get<raft::entry_data>(entry.payload).view();
 }
 
 raft::entry_data encode_open_session(const open_session& request) {

@@ -57,10 +57,6 @@ node_file open_node_file(disk::file_system& files, const node_identity& identity
 void check_version(disk::file_system& files, const node_file& file) {
   if (file.version > node_file{}.version)
     refuse_directory(files, "was written by a later version of Troupe");
-  if (file.version < node_file{}.version)
-    refuse_directory(files,
-                     "was written by an earlier development version of Troupe. Read the state with that "
-                     "version's load_directory, save it with your own code, and pass it to restore");
   if (file.is_restore_unfinished())
     refuse_directory(files, "a restore into it has not finished. Call restore again");
 }
@@ -71,6 +67,10 @@ founding::founding(disk::file_system& files, const node_identity& identity)
           {.name = identity.name, .list = identity.listed, .first_id = {0}, .list_option = "initial_cluster"},
           file_.bootstrap, files.random_key()) {
   check_address();
+  if (file_.version == 1) { // a program of that version would misread the entries that follow
+    file_.version = node_file{}.version;
+    disk::write_metadata(files_, file_);
+  }
 }
 
 /// A copy of a directory at another address would vote under the id of its original.

@@ -24,7 +24,9 @@ struct node_identity {
 
 /// The metadata file that marks a node's directory.
 struct node_file {
-  std::uint32_t version = 2; ///< also of the entries and the snapshots
+  /// Also of the entries and the snapshots. Version 3 writes them as version 2 does, but may hold those of
+  /// version 1, which a program of version 2 would misread.
+  std::uint32_t version = 3;
   std::string application;
   std::string name;
   cluster::bootstrap_state bootstrap; ///< its outcome has the founders, also if this node has joined

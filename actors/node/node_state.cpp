@@ -5,6 +5,8 @@
 //   string   the result of `node_sessions::save`
 //   string   likewise `node_members::save`
 //   number   the log time
+//
+// In version 1 of a node's directory, the same three have labels, and the first and the last may be absent.
 
 #include "actors/node/node_state.hpp"
 
@@ -16,7 +18,21 @@ namespace troupe::actors {
 
 namespace {
 
+using namespace std::string_view_literals;
+
 constexpr std::string_view signature = "troupe-node 1\n";
+/// It ends with the number of clients, which is 0.
+constexpr auto version_1_signature = "troupe-requests 2\nclients \0"sv;
+
+/// The size of the held replies decides whether a write is skipped. So an entry of version 1 must leave the
+/// reply that it has left on the members that have executed it with that version. No caller waits for it.
+std::string version_1_reply(const admin_result& result) {
+  if (const auto* const removed = std::get_if<member_removed>(&result))
+    return "ok " + std::to_string(removed->id.value);
+  if (const auto* const begun = std::get_if<comparison_begun>(&result))
+    return "ok " + std::to_string(begun->index.value);
+  return std::get<admin_rejected>(result).reason;
+}
 
 struct node_state_writer final : snapshot_writer {
   bool write_chunk(std::string& out, std::size_t bytes) override {
@@ -54,10 +70,24 @@ class node_state_reader final : public raft::snapshot_reader {
     return inner ? inner->read(chunk, is_last) : std::nullopt;
   }
   void read_header() {
+    if (parser_.accept(version_1_signature))
+      return read_version_1_header();
     parser_.expect(signature);
     const auto saved_sessions = parser_.text();
     const auto saved_members = parser_.text();
-    time_ = {static_cast<std::int64_t>(parser_.number(max_wall_time.ms))};
+    time_ = read_time();
+    load_tables(saved_sessions, saved_members);
+  }
+  void read_version_1_header() {
+    const auto saved_sessions = parser_.accept("nodes ") ? parser_.text() : std::string_view();
+    parser_.expect("members ");
+    const auto saved_members = parser_.text();
+    time_ = parser_.accept("time ") ? read_time() : wall_time{};
+    parser_.expect("state\n");
+    load_tables(saved_sessions, saved_members);
+  }
+  wall_time read_time() { return {static_cast<std::int64_t>(parser_.number(max_wall_time.ms))}; }
+  void load_tables(std::string_view saved_sessions, std::string_view saved_members) {
     if (parser_.stopped())
       return;
     sessions = node_sessions::load(saved_sessions);
@@ -77,17 +107,20 @@ node_sessions::verdict node_state::apply_write(const node_request& write, const 
   const auto verdict = sessions_.admit(*write.sequence);
   if (verdict != node_sessions::verdict::execute)
     return verdict;
-  auto reply = write.admin.value ? apply_admin(*write.admin.value, entry.index)
+  auto reply = write.admin.value ? apply_admin(*write.admin.value, entry)
                                  : execute(write.command, {entry.index, entry.term, entry.time, write.id});
   sessions_.record(*write.sequence,
                    reply.size() <= max_node_payload_bytes ? std::optional(std::move(reply)) : std::nullopt);
   return verdict;
 }
 
-std::string node_state::apply_admin(const admin_operation& operation, log_index index) {
+std::string node_state::apply_admin(const admin_operation& operation, const raft::entry& entry) {
   const auto* const removal = std::get_if<remove_member>(&operation);
+  const admin_result result = removal ? members_.on_removal(*removal) : comparison_begun{entry.index};
+  if (has_version_1_operation(entry))
+    return version_1_reply(result);
   std::string bytes;
-  encoding::write(bytes, removal ? members_.on_removal(*removal) : comparison_begun{index});
+  encoding::write(bytes, result);
   return bytes;
 }
 

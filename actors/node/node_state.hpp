@@ -42,7 +42,7 @@ class node_state final : public wrapped_state {
   void load_snapshot(raft::snapshot_reader& source) override;
 
  private:
-  std::string apply_admin(const admin_operation& operation, log_index index);
+  std::string apply_admin(const admin_operation& operation, const raft::entry& entry);
 
   node_sessions sessions_;
   node_members members_;
