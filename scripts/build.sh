@@ -1,6 +1,7 @@
 # Shared functions, sourced by the other scripts.
 #
 #   ensure_packages [PACKAGE...]   installs missing Debian packages
+#   ensure_node_modules FOLDER     installs Node.js, and the npm packages of that folder of the repository
 #   build PRESET [TARGET...]       configures if necessary, then builds
 #   build_programs PARTS TARGET... does both for the release, unless TROUPE_BIN names a directory with the programs
 #   include_server                 adds the server to `parts`, unless the folder server/ is missing
@@ -110,6 +111,15 @@ ensure_packages() {
   }
   rm -f /tmp/troupe-apt.$$
 }
+
+# Installs exactly the locked versions, without running their install scripts.
+ensure_node_modules() (
+  command -v node >/dev/null 2>&1 || ensure_packages nodejs || exit
+  command -v npm >/dev/null 2>&1 || ensure_packages npm || exit
+  cd "$root/$1" || exit
+  cmp -s package-lock.json node_modules/.troupe-lock ||
+    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.troupe-lock; }
+)
 
 # keep_or_enable OPTION CONDITION...: adds a CMake option to `options`, and clears `is_configured` if it changes.
 keep_or_enable() {

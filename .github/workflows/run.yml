@@ -26,7 +26,7 @@ jobs:
       - if: contains(inputs.command, '--marked') || contains(inputs.command, 'other-toolchain') # for conda-forge
         uses: mamba-org/setup-micromamba@v2
       - uses: actions/checkout@v4
-        with: {fetch-depth: 100} # scripts/lint --recent needs the recent history
+        with: {fetch-depth: 0} # scripts/lint --new and --recent need the history
       - uses: actions/cache@v4
         with:
           path: /tmp/ccache
