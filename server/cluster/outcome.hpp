@@ -61,6 +61,9 @@ struct misdirected {
 /// The reply has popped elements, which the store holds until this node settles the pop.
 struct pop_held {
   pop_id id = 0;
+  /// The key matches `redeliver-pops`, so the elements return unless the client confirms the pop. Otherwise
+  /// they return only if the reply cannot have arrived.
+  bool needs_confirmation = true;
 };
 
 } // namespace outcomes

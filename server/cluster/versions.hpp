@@ -15,7 +15,10 @@ inline constexpr std::uint32_t oldest_cluster_version = 7;
 /// `oldest_cluster_version`.
 inline constexpr std::uint32_t oldest_replayed_version = 6;
 /// Increment this for the first change after a release that needs a gate.
-inline constexpr std::uint32_t latest_cluster_version = 7;
+inline constexpr std::uint32_t latest_cluster_version = 8;
+
+/// From this version on, the store holds the elements of every blocking pop (server/docs/design/clients.md).
+inline constexpr std::uint32_t held_blocking_pops_version = 8;
 
 /// Whether a cluster, a peer or a backup of this version is refused.
 constexpr bool is_outdated(std::uint32_t version) {
@@ -31,7 +34,7 @@ constexpr bool can_replay(std::uint32_t version) {
 /// equal labels. Versions that serialize the state alike share one, so that the comparison continues during
 /// an upgrade.
 constexpr std::uint32_t checksum_version(std::uint32_t supported_version) {
-  return supported_version <= 7 ? 3 : supported_version;
+  return supported_version <= 8 ? 3 : supported_version;
 }
 
 } // namespace troupe::cluster

@@ -123,11 +123,11 @@ void frontend::on_event(const socket_written& completion) {
 /// arrived run. Their replies are discarded.
 void frontend::on_write_failed(client& writer) {
   auto& connection = writer.connection;
+  pops_.on_write_failed(connection);
   if (connection.requests.is_exporting() || connection.requests.is_blocked() ||
       !sockets_.has_peer_closed(connection.id()))
     return writer.server.clients().close(connection);
   connection.output.is_undeliverable = true;
-  pops_.give_back_unsent(connection.id());
 }
 
 // ---- the router
@@ -188,8 +188,9 @@ void frontend::on_response(store_reply& reply) {
   data_.write_window().on_reply(reply.key, applied_);
   if (const auto* const held = std::get_if<cluster::outcomes::pop_held>(&reply.outcome)) {
     if (auto* const receiver = find(reply.key.client)) {
-      receiver->has_popped = true;
-      pops_.track(reply.key, held->id);
+      receiver->has_popped |= held->needs_confirmation;
+      if (!pops_.track(receiver->connection, reply.key.ticket, *held) && !receiver->connection.is_closed())
+        on_abandoned(receiver->connection, reply.key.ticket, true);
     } else {
       pops_.give_back(reply.key.client, held->id);
     }
@@ -442,8 +443,7 @@ bool frontend::request_input(client& reader) {
 
 void frontend::remove(client& finished) {
   const auto id = finished.connection.id();
-  if (finished.has_popped)
-    pops_.on_closing(finished.connection);
+  pops_.on_closing(finished.connection);
   closer_.close_socket(finished.connection, finished.is_reading, finished.has_popped);
   finished.server.remove(finished.connection);
   clients_.erase(id);

@@ -65,7 +65,7 @@ class frontend {
     bool is_reading = false;
     bool is_writing = false;
     bool has_read_end = false; ///< the socket has no more input, but the backlog may
-    bool has_popped = false;   ///< it has had a reply with held elements
+    bool has_popped = false;   ///< it has had a pop that needs a confirmation
   };
 
   /// The reply to PUBLISH or SPUBLISH. The store does not know the subscribers, so the client's node writes

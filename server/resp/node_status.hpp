@@ -64,7 +64,7 @@ struct node_stats {
     std::uint64_t resident = 0;
   } allocator;
   std::uint64_t lazy_free_objects = 0;
-  std::uint64_t held_pops = 0;               ///< see `redeliver-pops`
+  std::uint64_t held_pops = 0;               ///< see server/docs/design/clients.md
   std::uint64_t disk_available = UINT64_MAX; ///< including what the node can delete; the default: no limit
   std::uint64_t disk_reserve = 0;            ///< with less available, the node is low on space
   std::uint64_t dropped_log_lines = 0;
@@ -75,7 +75,7 @@ struct node_stats {
     std::uint64_t expired_keys = 0;
     std::uint64_t expired_fields = 0;
     std::uint64_t stale_reads = 0;           ///< served without asking the leader
-    std::uint64_t returned_pop_elements = 0; ///< see `redeliver-pops`
+    std::uint64_t returned_pop_elements = 0; ///< see server/docs/design/clients.md
   } counters;
   double cpu_seconds_system = 0;
   double cpu_seconds_user = 0;

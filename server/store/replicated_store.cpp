@@ -108,11 +108,13 @@ applied_entry replicated_store::apply(const raft::entry& entry, const cluster::l
 
 std::vector<event> replicated_store::return_orphaned_pops(const entry_stamp& entry,
                                                           const output_options& options) {
-  auto ids = keyspace_.state().pops.select(
-      [this](const held_pop& pop) { return cluster_.find_by_session(pop.session) == nullptr; });
-  if (ids.empty())
+  cluster::settle_pops orphans;
+  for (const auto& [id, pop] : keyspace_.state().pops.all())
+    if (cluster_.find_by_session(pop->session) == nullptr) // nobody knows whether the reply was written
+      (is_redelivered(keyspace_.state(), *pop) ? orphans.returned : orphans.confirmed).push_back(id);
+  if (orphans.returned.empty() && orphans.confirmed.empty())
     return keyspace_.advance_time(entry.time, options);
-  return keyspace_.apply(entry, 0, cluster::settle_pops{.returned = std::move(ids)}, options).events;
+  return keyspace_.apply(entry, 0, std::move(orphans), options).events;
 }
 
 raft::entry_data replicated_store::speculation::execute(const entry_stamp& entry, raft::entry_data write) {

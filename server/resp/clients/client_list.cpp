@@ -20,6 +20,15 @@ bool is_evicted_first(const connection& client) {
          (client.login.must_log_in() && evictable_bytes(client) > retained_buffer_bytes);
 }
 
+/// Call when a reply has entered the output buffer.
+void note_end_of_pop(connection& client, const cluster::outcome& outcome) {
+  auto& pops = client.output.pops;
+  if (const auto* const held = std::get_if<cluster::outcomes::pop_held>(&outcome))
+    if (const auto pop = std::ranges::find(pops, held->id, &client_output::unwritten_pop::id);
+        pop != pops.end())
+      pop->end = client.usage.output_bytes + client.output.buffer.waiting_bytes();
+}
+
 } // namespace
 
 connection* client_list::find(client_id id) const {
@@ -97,6 +106,8 @@ void client_list::complete(connection& client, pending_reply& pending, cluster::
     recorder_.record_reply(client, ready);
     if (!ready.is_suppressed)
       client.output.buffer.append_reply(std::move(ready.reply.bytes), ready.protocol);
+    if (!client.output.pops.empty())
+      note_end_of_pop(client, ready.reply.outcome);
     for (const auto& message : ready.followed_by)
       client.output.buffer.append(message);
   });

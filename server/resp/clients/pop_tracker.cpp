@@ -3,6 +3,7 @@
 #include "server/store/dispatch/commands.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace troupe::resp {
 
@@ -24,6 +25,44 @@ bool has_sent_quit(const connection& client) {
 } // namespace
 
 // ---- from the router to the socket
+
+bool pop_tracker::track(connection& client, std::uint64_t ticket, cluster::outcomes::pop_held pop) {
+  if (pop.needs_confirmation) {
+    unsent_[client.id()].push_back({client.id(), ticket, pop.id});
+  } else if (client.is_closed() || client.output.is_undeliverable || sockets_.has_peer_closed(client.id())) {
+    give_back(client.id(), pop.id);
+    return false;
+  } else {
+    client.output.pops.push_back({pop.id});
+  }
+  return true;
+}
+
+void pop_tracker::discard_up_to(connection& client, std::uint64_t position) {
+  auto& pops = client.output.pops;
+  const auto end = std::ranges::find_if(pops, [position](const auto& pop) { return pop.end > position; });
+  if (end == pops.begin())
+    return;
+  std::for_each(pops.begin(), end, [this](const auto& pop) { unsubmitted_.confirmed.push_back(pop.id); });
+  pops.erase(pops.begin(), end);
+  // At `maxmemory`, a producer may be waiting for the memory.
+  discard_at_ =
+      std::min(discard_at_, node_.is_out_of_memory() ? node_.now() : node_.now() + max_discard_delay);
+}
+
+void pop_tracker::end_output(connection& client, std::uint64_t position) {
+  discard_up_to(client, position);
+  for (const auto& pop : std::exchange(client.output.pops, {}))
+    give_back(client.id(), pop.id);
+  if (const auto replies = unsent_.extract(client.id()))
+    for (const auto& reply : replies.mapped())
+      give_back(reply.client, reply.id);
+}
+
+/// All that is known of a failed write is that its last byte has not been sent.
+void pop_tracker::on_write_failed(connection& client) {
+  end_output(client, client.usage.output_bytes - std::min<std::uint64_t>(client.usage.output_bytes, 1));
+}
 
 void pop_tracker::advance(const connection& client) {
   const auto found = unsent_.find(client.id());
@@ -69,12 +108,6 @@ void pop_tracker::take_written(const connection& client, reply_list& replies) {
     if (node_.now() - reply.checked_at.value() > max_prompt_write_time)
       reply.arrived_bytes = sockets_.arrived_bytes(client.id());
   }
-}
-
-void pop_tracker::give_back_unsent(client_id client) {
-  if (const auto replies = unsent_.extract(client))
-    for (const auto& reply : replies.mapped())
-      give_back(reply.client, reply.id);
 }
 
 void pop_tracker::after_writes(monotonic_micros now) {
@@ -128,8 +161,10 @@ void pop_tracker::confirm_overdue() {
   std::erase_if(unconfirmed_, [](const auto& entry) { return entry.second.empty(); });
 }
 
-void pop_tracker::on_closing(const connection& client) {
-  give_back_unsent(client.id());
+void pop_tracker::on_closing(connection& client) {
+  end_output(client, client.usage.output_bytes); // a write that seems to be in progress may be complete
+  if (!is_holding_for(client.id()))
+    return;
   const bool has_left = has_sent_quit(client) || sockets_.has_peer_closed(client.id());
   if (const auto replies = unconfirmed_.extract(client.id()))
     for (const auto& reply : replies.mapped())
@@ -181,9 +216,9 @@ void pop_tracker::return_overdue() {
 }
 
 void pop_tracker::submit() {
-  if (submit_at_ == no_deadline || (node_.now() < submit_at_ && !node_.has_requests()))
+  if (node_.now() < std::min(submit_at_, discard_at_) && (submit_at_ == no_deadline || !node_.has_requests()))
     return;
-  submit_at_ = no_deadline;
+  submit_at_ = discard_at_ = no_deadline;
   std::ranges::sort(unsubmitted_.returned);
   while (!unsubmitted_.confirmed.empty() || !unsubmitted_.returned.empty()) {
     const auto& op = in_flight_[++last_ticket_] = {take_last_ids(unsubmitted_.confirmed),

@@ -121,6 +121,13 @@ struct client_requests {
 struct client_output {
   /// The command whose reply CLIENT REPLY SKIP suppresses.
   enum class skip : unsigned char { none, next, current };
+  /// A held pop that needs no confirmation, and whose reply has not been written; see `pop_tracker`.
+  struct unwritten_pop {
+    cluster::pop_id id = 0;
+    /// The value of `client_usage::output_bytes` at which the socket has got the last byte of the reply. Set
+    /// when that enters the buffer.
+    std::uint64_t end = UINT64_MAX;
+  };
 
   reply_queue replies;
   output_buffer buffer; ///< while it is held, the socket is not read either, but buffered commands still run
@@ -129,7 +136,8 @@ struct client_output {
   std::vector<registered_command*> executed; ///< by EXEC; the statistics count them with the next reply
   std::uint64_t last_executed_ticket = 0;
   std::optional<monotonic_micros> above_soft_limit_since;
-  bool is_undeliverable = false; ///< the client has left, and has missed a reply
+  std::vector<unwritten_pop> pops; ///< in the order of their replies
+  bool is_undeliverable = false;   ///< the client has left, and has missed a reply
 
   bool has_output() const { return buffer.has_output(); }
   /// Whether the client must read before its next command can run.

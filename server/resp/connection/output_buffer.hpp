@@ -20,6 +20,10 @@ class output_buffer {
   bool is_held() const { return is_held_; }
   /// Includes the chunk that is being written to the socket.
   std::size_t bytes() const { return sealed_bytes_ + tail_.size() + in_flight_bytes_ + shared_bytes_; }
+  /// The part of `bytes` that has not been passed to the socket.
+  std::size_t waiting_bytes() const {
+    return bytes() - in_flight_bytes_ - (in_flight_message_ ? in_flight_message_->part()->size() : 0);
+  }
   /// The part of `bytes` that is in shared messages.
   std::size_t shared_bytes() const { return shared_bytes_; }
   /// The memory that belongs to this buffer alone.

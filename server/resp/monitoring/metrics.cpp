@@ -79,9 +79,8 @@ void add_process(metrics_writer& out, server_state& server, const node_stats& st
   out.gauge("resident_memory_bytes", "Resident memory size.")(stats.resident_memory);
   out.gauge("data_memory_bytes", "Memory used by the dataset.")(stats.used_memory);
   out.gauge("data_memory_limit_bytes", "The maxmemory setting; 0 means unlimited.")(stats.maxmemory);
-  out.gauge("held_pops", "Number of pops that redeliver-pops holds.")(stats.held_pops);
-  out.counter("returned_pop_elements_total",
-              "Total elements that redeliver-pops has returned to their keys.")(
+  out.gauge("held_pops", "Number of pops whose elements may still return to their keys.")(stats.held_pops);
+  out.counter("returned_pop_elements_total", "Total popped elements that have returned to their keys.")(
       stats.counters.returned_pop_elements);
   if (stats.disk_available != UINT64_MAX) {
     out.gauge("log_space_available_bytes",

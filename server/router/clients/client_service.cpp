@@ -268,6 +268,7 @@ void client_service::on_batch_applied() {
   for (const auto arrival : arrivals_)
     write_latency_.add(now - arrival);
   arrivals_.clear();
+  pops_.on_batch_applied();
 }
 
 void client_service::before_snapshot_load() {

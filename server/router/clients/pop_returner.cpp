@@ -8,8 +8,10 @@ namespace troupe::router {
 
 void pop_returner::on_held(cluster::pop_id id, bool has_reply) {
   last_own_ = id;
-  if (!has_reply)
-    unanswered_.insert(id);
+  if (has_reply)
+    return;
+  unanswered_.insert(id);
+  has_new_unanswered_ = true;
 }
 
 void pop_returner::after_snapshot_load() {
@@ -23,11 +25,11 @@ void pop_returner::on_events(const std::vector<store::event>& events) {
     if (const auto* const returned = std::get_if<store::elements_returned>(&event))
       on_returned(*returned);
     else if (const auto* const lost = std::get_if<store::elements_discarded>(&event))
-      context_.host.log(
-          actors::log_level::warning,
-          fmt::format("redeliver-pops: discarding {} undelivered elements of key {} in database "
-                      "{}, because it now has another type",
-                      lost->count, store::rdb::quote_key(lost->key), lost->database));
+      context_.host.log(actors::log_level::warning,
+                        fmt::format("{}: discarding {} undelivered elements of key {} in database "
+                                    "{}, because it now has another type",
+                                    log_prefix(), lost->count, store::rdb::quote_key(lost->key),
+                                    lost->database));
 }
 
 void pop_returner::on_returned(const store::elements_returned& returned) {
@@ -38,14 +40,19 @@ void pop_returner::on_returned(const store::elements_returned& returned) {
   log_returned();
 }
 
+std::string_view pop_returner::log_prefix() const {
+  const bool is_set = !context_.state.keyspace().state().settings->redelivered_keys().empty();
+  return is_set ? store::redeliver_pops_setting : "blocking pops";
+}
+
 void pop_returner::log_returned() {
   constexpr std::chrono::seconds min_interval(10);
   if (unlogged_.count == 0 || context_.now() < next_line_at_)
     return;
-  context_.host.log(
-      actors::log_level::info,
-      fmt::format("redeliver-pops: returned {} unconfirmed elements, the last to key {} in database {}",
-                  unlogged_.count, store::rdb::quote_key(unlogged_.key), unlogged_.database));
+  context_.host.log(actors::log_level::info,
+                    fmt::format("{}: returned {} unconfirmed elements, the last to key {} in database {}",
+                                log_prefix(), unlogged_.count, store::rdb::quote_key(unlogged_.key),
+                                unlogged_.database));
   unlogged_ = {};
   next_line_at_ = context_.now() + min_interval;
 }
@@ -74,10 +81,17 @@ void pop_returner::check() {
   const auto silent = count_silence();
   if (context_.state.loading() || !context_.has_leader() || context_.is_catching_up)
     return;
-  std::erase_if(unanswered_, [this](cluster::pop_id id) { return held().all().find(id) == nullptr; });
   std::vector<cluster::pop_id> ids;
   if (context_.is_leader() && !silent.empty())
-    ids = held().select([&](const store::held_pop& pop) { return silent.contains(pop.session); });
+    ids = held().select([&](const store::held_pop& pop) {
+      return silent.contains(pop.session) && store::is_redelivered(context_.state.keyspace().state(), pop);
+    });
+  propose_return(std::move(ids));
+}
+
+void pop_returner::propose_return(std::vector<cluster::pop_id> ids) {
+  has_new_unanswered_ = false;
+  std::erase_if(unanswered_, [this](cluster::pop_id id) { return held().all().find(id) == nullptr; });
   ids.insert(ids.end(), unanswered_.begin(), unanswered_.end());
   if (ids.size() > cluster::settle_pops::max_count) // the latest go first
     ids.erase(ids.begin(), ids.end() - cluster::settle_pops::max_count);

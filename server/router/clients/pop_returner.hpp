@@ -1,6 +1,6 @@
 #pragma once
 // Returns the held pops that no front end will settle (server/docs/design/clients.md): those whose reply this
-// node cannot produce, and on the leader those of a silent member.
+// node cannot produce, and on the leader those of a silent member that may be redelivered.
 
 #include "server/replication/write_forwarder.hpp"
 #include "server/router/context.hpp"
@@ -24,6 +24,12 @@ class pop_returner {
   /// Marks the new pops of this session as unanswered. A snapshot has the pops of the entries that it
   /// replaces, but not their replies.
   void after_snapshot_load();
+  /// Returns the pops that have become unanswered, without waiting for `check`.
+  void on_batch_applied() {
+    // A write that has timed out may be another pop, and only pops that return together keep their order.
+    if (has_new_unanswered_ && !writes_.outbox().has_timed_out_write())
+      propose_return({});
+  }
   /// Counts and logs the returned elements, and warns of those that could not be returned.
   void on_events(const std::vector<store::event>& events);
   /// The elements that have returned since this node started, without those of its log replay.
@@ -40,6 +46,9 @@ class pop_returner {
 
   void on_returned(const store::elements_returned& returned);
   void log_returned();
+  std::string_view log_prefix() const;
+  /// Proposes to return these pops, and the unanswered ones.
+  void propose_return(std::vector<cluster::pop_id> ids);
   /// Counts a check, and returns the sessions of the members that have been silent for too long.
   std::set<std::string_view> count_silence();
   const store::held_pops& held() const { return context_.state.keyspace().state().pops; }
@@ -48,6 +57,7 @@ class pop_returner {
   replication::write_forwarder& writes_;
   std::map<replica_id, peer_progress> peers_;
   std::set<cluster::pop_id> unanswered_;
+  bool has_new_unanswered_ = false; ///< since `propose_return`
   cluster::pop_id last_own_ = 0;
   std::uint64_t returned_count_ = 0;
   store::elements_returned unlogged_; ///< their sum, and the latest key

@@ -54,7 +54,7 @@ void stage_or_give_up(keyspace_state& state, cluster::shard_state& next, const c
   }
 }
 
-/// The target has the held elements too, back in their keys.
+/// The target has the held elements too, back in their keys: a slot moves only if they may be redelivered.
 void delete_slot(keyspace_data& state, cluster::hash_slot slot) {
   state.databases[0].erase_slot(slot);
   state.pops.erase_if([slot](const held_pop& pop) { return cluster::slot_of(pop.key) == slot; });

@@ -2,6 +2,8 @@
 # Measures what `redeliver-pops` costs: server/scripts/bench pops [ROUNDS] [JOBS]
 # 50 workers wait in BRPOP and 50 producers push, on the leader of three nodes and on a follower. Runs with and without
 # the setting alternate. Prints medians of 5 rounds of 20,000 jobs: the rate, and the CPU time of all nodes per job.
+# With BASELINE_SERVER, the path of another build's troupe-server, it compares that build with this one instead, both
+# without the setting.
 # Direct usage: pops.sh TROUPE_SERVER [ROUNDS] [JOBS]
 set -eu
 server=$1
@@ -26,12 +28,29 @@ measure() {
 # median FILE COLUMN
 median() { cut -d ' ' -f "$2" "$work_dir/$1" | sort -n | sed -n "$(((rounds + 1) / 2))p"; }
 
-start cluster
-printf '%-10s %-12s %8s %8s %6s\n' workers "" without with ratio
+this_server=$server
+# measure_build TROUPE_SERVER NODE
+measure_build() {
+  server=$1
+  start cluster >&2
+  measure "$2" ""
+}
+
+if [ -n "${BASELINE_SERVER:-}" ]; then
+  printf '%-10s %-12s %8s %8s %6s\n' workers "" baseline this ratio
+else
+  start cluster
+  printf '%-10s %-12s %8s %8s %6s\n' workers "" without with ratio
+fi
 for place in leader:node0 follower:node1; do
   for _ in $(seq "$rounds"); do
-    measure "${place#*:}" "" >>"$work_dir/$place.without"
-    measure "${place#*:}" jobs >>"$work_dir/$place.with"
+    if [ -n "${BASELINE_SERVER:-}" ]; then
+      measure_build "$BASELINE_SERVER" "${place#*:}" >>"$work_dir/$place.without"
+      measure_build "$this_server" "${place#*:}" >>"$work_dir/$place.with"
+    else
+      measure "${place#*:}" "" >>"$work_dir/$place.without"
+      measure "${place#*:}" jobs >>"$work_dir/$place.with"
+    fi
   done
   for column in 1:jobs/s 2:CPU-us/job; do
     echo "${place%:*} ${column#*:} $(median "$place.without" "${column%:*}") $(median "$place.with" "${column%:*}")" |
