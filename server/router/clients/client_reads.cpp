@@ -48,8 +48,11 @@ std::vector<replication::pending_request>* client_service::park_queued_reads(std
   return &found->second;
 }
 
+/// A read that was queued before a replay turned out to be slow waits until the node has stopped saying
+/// LOADING. Its client would otherwise get a result, and then that error for its next command.
 bool client_service::can_read() const {
-  return responses_.has_room() && !context_.busy.must_yield() && !state_.loading();
+  return responses_.has_room() && !context_.busy.must_yield() && !state_.loading() &&
+         members_.condition() != cluster::member_condition::loading;
 }
 
 bool client_service::try_lease_read(const pending_request& request) {

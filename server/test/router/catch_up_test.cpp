@@ -57,6 +57,10 @@ class restarted_node {
     if (const auto status = effects.responses ? effects.responses->status : effects.status)
       is_loading = status->loading.has_value();
     has_been_loading |= is_loading;
+    if (effects.responses)
+      for (const auto& response : effects.responses->responses)
+        if (const auto* const reply = std::get_if<resp::store_reply>(&response))
+          replies.push_back(reply->bytes);
     proposals += effects.proposals.requests.size();
     return effects;
   }
@@ -80,6 +84,7 @@ class restarted_node {
   int entries_beside_view = 0;
   std::vector<std::uint64_t> checksums; ///< the index of each that has been computed before an entry
   std::size_t proposals = 0;
+  std::vector<std::string> replies;
   bool is_loading = false, has_been_loading = false;
 
  private:
@@ -249,6 +254,26 @@ TEST_CASE("a slow replay yields, and reports that it is loading until there is n
     alpha.run(alpha.take_commit());
   }
   CHECK(!alpha.is_loading);
+}
+
+TEST_CASE("a read that arrives during a replay sees all of it, and no LOADING follows its reply") {
+  restarted_node alpha({.commit = {22}});
+  alpha.run(actors::role_changed{{raft::role_kind::follower, {1}, other_id}});
+  const cluster::store_request read{{1, 1}, 0, cluster::run_command{to_command("GET k")}};
+  for (const auto& sent : alpha.step(resp::request_batch{{}, {read}}).to_peers)
+    if (const auto* const request = std::get_if<cluster::read_index_request>(&sent.message))
+      alpha.step(cluster::from_peer{other_id, cluster::read_index_response{request->id, {22}}});
+  alpha.time_per_entry = 100ms;
+  for (int write = 0; write < 20; ++write)
+    alpha.add_write();
+  alpha.run(alpha.take_commit());
+  REQUIRE(alpha.applied() == 22);
+  REQUIRE(alpha.is_loading);
+  CHECK(alpha.replies.empty());
+  alpha.add_own_session();
+  alpha.run(alpha.take_commit());
+  CHECK(!alpha.is_loading);
+  CHECK(alpha.replies == std::vector<std::string>{"$2\r\n20\r\n"});
 }
 
 TEST_CASE("slow entries make a snapshot due, and do not starve it") {
