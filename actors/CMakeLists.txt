@@ -4,6 +4,7 @@ troupe_library(troupe_consensus INSTALL PRECOMPILE caf
     raft.cpp
     log_store.cpp
     actor_group.cpp
+    clock_lag.cpp
     raft_helpers/commit_queue.cpp
     runtime/event_loop.cpp
     runtime/loop_scheduler.cpp

@@ -18,6 +18,7 @@ std::optional<cluster::clock_request> log_clock::poll(wall_time last_timestamp, 
     return std::nullopt;
   next_poll_ = now + cluster_clock::poll_interval;
   adjust(now);
+  update_lag(now);
   log_skew(now);
   return request(now);
 }
@@ -27,12 +28,15 @@ cluster::clock_response log_clock::respond(const cluster::clock_request& request
 }
 
 void log_clock::on_response(replica_id from, const cluster::clock_response& response, instant now) {
+  const bool was_synchronized = clock_.is_synchronized();
   clock_.receive(from, from == leader_, response, read(now).now);
   // However slow the link is: the leader has dealt with the downtime, so this node must not add it again.
   if (from == leader_ && response.is_synchronized && clock_.origin())
     clock_.discard_downtime();
   if (!clock_.is_synchronized())
     adjust(now);
+  else if (!was_synchronized)
+    update_lag(now);
 }
 
 void log_clock::on_leader(replica_id leader, instant now) {
@@ -53,12 +57,19 @@ void log_clock::adjust(instant now) {
                           in_seconds(downtime)));
 }
 
+void log_clock::update_lag(instant now) {
+  auto clocks = read(now);
+  clocks.offset = {}; // it is not replicated, so a restart forgets it
+  clock_.update_lag(clocks, host_.store_clock_lag);
+}
+
 bool log_clock::prepare_to_stamp(instant now) {
   if (clock_.is_synchronized())
     return true;
   adjust(now);
   if (!clock_.is_synchronized() && leader_ == host_.self && clock_.is_ready(read(now))) {
     clock_.discard_downtime();
+    update_lag(now);
     host_.log(log_level::warning, "no majority of the wall clocks agrees, so the time for which the cluster "
                                   "was down does not count in context.time");
   }

@@ -12,7 +12,7 @@ class log_clock {
  public:
   /// Both arguments must outlive this object.
   log_clock(const host& services, const std::vector<replica_id>& voters)
-      : host_(services), voters_(voters), clock_(services.self) {}
+      : host_(services), voters_(voters), clock_(services.self, services.clock_lag) {}
 
   /// Returns a request for all peers, if one is due. Call several times per second.
   std::optional<cluster::clock_request> poll(wall_time last_timestamp, instant now);
@@ -31,6 +31,7 @@ class log_clock {
  private:
   cluster::cluster_clock::context read(instant now) const;
   void adjust(instant now);
+  void update_lag(instant now);
   void log_skew(instant now);
 
   const host& host_;

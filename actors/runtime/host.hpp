@@ -51,6 +51,10 @@ struct host {
   /// simulator uses it to move a node's log time, and a real node has none.
   /// Null: the actors' clock is used instead.
   std::function<instant()> boot_clock = nullptr;
+  /// The lag of the cluster's time (see `cluster_clock`), as the node's last run has stored it.
+  std::chrono::milliseconds clock_lag{0};
+  /// Stores a new `clock_lag` durably, and returns whether that has succeeded. Null: the node has no disk.
+  std::function<bool(std::chrono::milliseconds)> store_clock_lag = nullptr;
   /// Decodes the data of log entries for traces; set by the owner of the actors.
   trace::entry_packer pack_entry = nullptr;
 };

@@ -30,6 +30,8 @@ constexpr auto slew_per_poll = 1ms;
 constexpr auto agreement_timeout = 1s;
 // How long a restarted leader delays clients at most, even without clock responses.
 constexpr auto startup_timeout = 3s;
+/// The pause after a lag could not be stored.
+constexpr auto store_retry_interval = 10s;
 /// The latest time that a clock reading may have, so that arithmetic on it cannot overflow.
 constexpr milliseconds max_time = std::chrono::years(50'000);
 
@@ -64,7 +66,7 @@ void cluster_clock::observe(wall_time timestamp, instant now) {
 
 clock_response cluster_clock::respond(const clock_request& request, const context& local) const {
   return {.sent = request.sent,
-          .wall_clock = local.wall_clock,
+          .wall_clock = own_wall_clock(local),
           .log_time_us = origin_ ? (*origin_ + monotonic(local.now)).count() : 0,
           .is_synchronized = is_synchronized_};
 }
@@ -75,7 +77,8 @@ void cluster_clock::receive(replica_id from, bool from_leader, const clock_respo
     return;
   // The peer read its clocks at some moment of the round trip.
   samples_[from] = {{origin_of(response.wall_clock, now), origin_of(response.wall_clock, response.sent)},
-                    now};
+                    now,
+                    response.is_synchronized};
   if (peer_time == 0us)
     return;
   const interval log_origin{peer_time - monotonic(now), peer_time - monotonic(response.sent)};
@@ -88,20 +91,24 @@ void cluster_clock::receive(replica_id from, bool from_leader, const clock_respo
 
 // ---- wall clocks
 
+wall_time cluster_clock::own_wall_clock(const context& local) const {
+  return {local.wall_clock.ms - (is_synchronized_ ? 0 : lag_.count())};
+}
+
 /// The origins of this node's wall clock and of the recently sampled ones. A peer's clock counts as equal to
 /// the local one unless the sample proves otherwise, so that network delay does not look like skew.
-std::map<replica_id, microseconds> cluster_clock::wall_origins(const context& local) const {
-  const auto own = origin_of(local.wall_clock, local.now);
+std::map<replica_id, microseconds> cluster_clock::wall_origins(const context& local, peers counted) const {
+  const auto own = origin_of(own_wall_clock(local), local.now);
   std::map<replica_id, microseconds> origins{{self_, own}};
   for (const auto& [id, latest] : samples_)
-    if (local.now - latest.received <= max_sample_age)
+    if (local.now - latest.received <= max_sample_age && (counted == peers::all || latest.is_synchronized))
       origins.emplace(id, latest.wall_origin.nearest_to(own));
   return origins;
 }
 
-std::vector<microseconds> cluster_clock::sorted_voter_origins(const context& local) const {
+std::vector<microseconds> cluster_clock::sorted_voter_origins(const context& local, peers counted) const {
   std::vector<microseconds> origins;
-  for (const auto& [id, wall_origin] : wall_origins(local))
+  for (const auto& [id, wall_origin] : wall_origins(local, counted))
     if (std::find(local.voters.begin(), local.voters.end(), id) != local.voters.end())
       origins.push_back(wall_origin);
   std::sort(origins.begin(), origins.end());
@@ -118,13 +125,20 @@ microseconds cluster_clock::cluster_origin(const context& local) const {
 
 /// Empty unless a majority agrees. Otherwise the time nearest to cluster time that no majority is ahead of or
 /// behind: the median, if all of an odd number of voters respond.
-std::optional<microseconds> cluster_clock::agreed_origin(const context& local) const {
-  const auto origins = sorted_voter_origins(local);
+std::optional<microseconds> cluster_clock::agreed_origin(const context& local, peers counted) const {
+  const auto origins = sorted_voter_origins(local, counted);
   const auto majority = majority_of(local.voters);
   for (std::size_t first = 0; first + majority <= origins.size(); ++first)
     if (origins[first + majority - 1] - origins[first] <= agreement_window)
       return std::clamp(cluster_origin(local), origins[origins.size() - majority], origins[majority - 1]);
   return std::nullopt;
+}
+
+/// Where the time of a new cluster begins. Without a majority that is the earliest clock, because log time
+/// can never go back.
+microseconds cluster_clock::founding_origin(const context& local) const {
+  const auto origins = sorted_voter_origins(local);
+  return agreed_origin(local).value_or(origins.empty() ? cluster_origin(local) : origins.front());
 }
 
 microseconds cluster_clock::unix_time(const context& local) const {
@@ -143,6 +157,37 @@ cluster_clock::skew_report cluster_clock::skews(const context& local) const {
   for (const auto& [id, wall_origin] : wall_origins(local))
     report.skews[id] = floor<milliseconds>(wall_origin - agreed.value_or(cluster_origin(local)));
   return report;
+}
+
+// ---- the lag
+
+/// Measures the lag by the majority's time if there is one, so that a wrong clock of this node plays no part.
+/// A wall clock that is behind gives no lag: if it is corrected while the node is down, the correction would
+/// count as downtime.
+void cluster_clock::update_lag(const context& local, const std::function<bool(milliseconds)>& store) {
+  if (!is_synchronized_)
+    end_disagreement(local);
+  if (!is_synchronized_ || !store || local.now < next_store_ || !has_quorum(local))
+    return;
+  const auto wall_origin =
+      agreed_origin(local, peers::synchronized).value_or(origin_of(local.wall_clock, local.now));
+  const auto lag = std::max(floor<milliseconds>(wall_origin - cluster_origin(local)), 0ms);
+  if (std::chrono::abs(lag - lag_) <= step_threshold)
+    return;
+  if (store(lag))
+    lag_ = lag;
+  else
+    next_store_ = local.now + store_retry_interval;
+}
+
+/// Gives up the downtime if this node has a lag, and the clocks have disagreed for a while. The lag may be
+/// the only reason for that, and no correction of a wall clock would then end it.
+void cluster_clock::end_disagreement(const context& local) {
+  if (lag_ <= step_threshold || !origin_ || !has_quorum(local) || agreed_origin(local))
+    return disagreeing_since_.reset();
+  disagreeing_since_ = disagreeing_since_.value_or(local.now);
+  if (local.now - *disagreeing_since_ >= startup_timeout)
+    discard_downtime();
 }
 
 // ---- as leader
@@ -165,7 +210,7 @@ bool cluster_clock::is_ready(const context& local) const {
 cluster_clock::adjustment cluster_clock::adjust(const context& local) {
   const auto agreed = agreed_origin(local);
   if (!origin_ && (agreed || is_ready(local))) { // a new cluster has no downtime and no keys to lose
-    origin_ = agreed.value_or(cluster_origin(local));
+    origin_ = founding_origin(local);
     is_synchronized_ = true;
   }
   const auto error = agreed ? *agreed - cluster_origin(local) : 0us;

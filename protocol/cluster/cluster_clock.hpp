@@ -4,6 +4,7 @@
 #include "protocol/cluster/clock_messages.hpp"
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -13,6 +14,10 @@ namespace troupe::cluster {
 
 /// Log time advances with the monotonic clock. Cluster time is log time plus a replicated offset, and follows
 /// the wall clocks of a majority of the voters. This class reads no clock and sends no message.
+///
+/// The *lag* is how far cluster time is behind the wall clock while the node runs, for example because an
+/// earlier downtime was not counted. The node stores it, and subtracts it from its wall clock until it is
+/// synchronized, so that a restart does not mistake it for downtime.
 class cluster_clock {
  public:
   using microseconds = std::chrono::microseconds;
@@ -40,7 +45,8 @@ class cluster_clock {
     std::map<replica_id, milliseconds> skews{};
   };
 
-  explicit cluster_clock(replica_id self) : self_(self) {}
+  /// @param lag  as `update_lag` has last stored it
+  explicit cluster_clock(replica_id self, milliseconds lag = {}) : self_(self), lag_(lag) {}
 
   /// The estimated log time; 0 before the cluster's first timestamp.
   wall_time log_time(instant now) const;
@@ -57,6 +63,11 @@ class cluster_clock {
   clock_response respond(const clock_request& request, const context& local) const;
   /// Records a peer's clocks. Ignores a response that is late or out of range.
   void receive(replica_id from, bool from_leader, const clock_response& response, instant now);
+  /// Passes the lag to `store` if it has changed. Call once per poll, and when the clock has become
+  /// synchronized.
+  /// @param local  has the offset that the node would have after a restart
+  /// @param store  returns whether it has succeeded; may be null
+  void update_lag(const context& local, const std::function<bool(milliseconds)>& store);
 
   /// Call when this node is elected and has applied the entries of all earlier terms.
   void become_leader(instant now);
@@ -78,13 +89,19 @@ class cluster_clock {
   struct sample {
     interval wall_origin;
     instant received;
+    bool is_synchronized; ///< otherwise the peer has subtracted its lag
   };
 
-  std::map<replica_id, microseconds> wall_origins(const context& local) const;
-  std::vector<microseconds> sorted_voter_origins(const context& local) const;
+  enum class peers : unsigned char { all, synchronized };
+
+  wall_time own_wall_clock(const context& local) const;
+  std::map<replica_id, microseconds> wall_origins(const context& local, peers counted = peers::all) const;
+  std::vector<microseconds> sorted_voter_origins(const context& local, peers counted = peers::all) const;
   bool has_quorum(const context& local) const;
   microseconds cluster_origin(const context& local) const;
-  std::optional<microseconds> agreed_origin(const context& local) const;
+  std::optional<microseconds> agreed_origin(const context& local, peers counted = peers::all) const;
+  microseconds founding_origin(const context& local) const;
+  void end_disagreement(const context& local);
   void raise_origin(microseconds at_least);
   adjustment synchronize(microseconds error, const context& local);
   void slew(microseconds error, instant now);
@@ -93,6 +110,9 @@ class cluster_clock {
   std::optional<microseconds> origin_;
   bool is_synchronized_ = false;
   std::map<replica_id, sample> samples_;
+  milliseconds lag_;                         ///< as stored
+  instant next_store_{};                     ///< of the lag, after a failure
+  std::optional<instant> disagreeing_since_; ///< see `end_disagreement`
 
   // As leader.
   instant leader_since_;

@@ -61,6 +61,8 @@ void timekeeper::poll_clocks() {
       context_.send(peer.id, cluster::clock_request{context_.now()});
   if (leader_.is_ready())
     adjust_clock();
+  if (!context_.is_catching_up) // until then, the offset may be an old one
+    clock_.update_lag(read_clocks(), context_.host.store_clock_lag);
   log_clock_skew();
 }
 
@@ -94,6 +96,7 @@ void timekeeper::adjust_clock() {
 
 void timekeeper::discard_downtime() {
   clock_.discard_downtime();
+  clock_.update_lag(read_clocks(), context_.host.store_clock_lag);
   context_.host.log(actors::log_level::warning, "a TTL may be set before a majority of the clocks agrees; "
                                                 "the downtime will not count against existing TTLs");
 }

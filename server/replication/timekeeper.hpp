@@ -13,7 +13,8 @@ using cluster::cluster_clock;
 
 class timekeeper {
  public:
-  timekeeper(const context& node, proposer& leader) : context_(node), leader_(leader), clock_(node.self()) {}
+  timekeeper(const context& node, proposer& leader)
+      : context_(node), leader_(leader), clock_(node.self(), node.host.clock_lag) {}
 
   wall_time log_time() const { return clock_.log_time(context_.now()); }
   /// Cluster time since 1970, minus this node's monotonic time.

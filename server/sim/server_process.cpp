@@ -1,5 +1,6 @@
 #include "server/sim/server_process.hpp"
 
+#include "actors/clock_lag.hpp"
 #include "server/resp/node/user_directory.hpp"
 #include "server/router/state_machine.hpp"
 #include "server/store/limits/counted_heap.hpp"
@@ -70,7 +71,7 @@ actors::server_setup server_process::make_setup() {
       .sockets = &cluster_.sockets_.listen(node_.id, on_socket_event),
       .link = &link_,
       .disk = &cluster_.open_log(node_, identity.cluster_name),
-      .host = cluster_.make_host(node_),
+      .host = actors::with_clock_lag(cluster_.make_host(node_), disk()),
       .hooks = make_hooks(),
       .clients = {.name = machine_.name, .peer_port = site::peer_port, .is_durable = true},
       .raft = cluster_.next_raft_options(),

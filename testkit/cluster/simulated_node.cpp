@@ -1,5 +1,6 @@
 #include "testkit/cluster/simulated_node.hpp"
 
+#include "actors/clock_lag.hpp"
 #include "actors/disk/metadata_file.hpp"
 #include "actors/node/problems.hpp"
 
@@ -29,7 +30,7 @@ actors::node_runtime_setup networked_cluster::simulated_node::make_setup() {
           .raft_thread = cluster_.scheduler(),
           .router_thread = cluster_.scheduler(),
           .make_state = cluster_.settings().make_state,
-          .host = make_host(),
+          .host = actors::with_clock_lag(make_host(), *host_.storage.disk),
           .raft = cluster_.next_raft_options(),
           .router = cluster_.settings().router,
           .max_call_time = cluster_.max_call_time_,
