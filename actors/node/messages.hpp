@@ -2,9 +2,9 @@
 // The in-process messages that only the actors of a `troupe::node` exchange. interfaces.hpp says who sends
 // each.
 
-#include "actors/node/forwarder.hpp"
-#include "actors/node/node_members.hpp"
-#include "actors/node/read_tracker.hpp"
+#include "actors/node/applier/node_members.hpp"
+#include "actors/node/router/forwarder.hpp"
+#include "actors/node/router/read_tracker.hpp"
 #include "protocol/raft/step.hpp"
 
 namespace troupe::actors {

@@ -1,8 +1,8 @@
 #include "actors/node/node.hpp"
 
-#include "actors/node/blocked_signals.hpp"
-#include "actors/node/node_process.hpp"
-#include "actors/node/stored_state.hpp"
+#include "actors/node/directory/stored_state.hpp"
+#include "actors/node/process/blocked_signals.hpp"
+#include "actors/node/process/node_process.hpp"
 
 namespace troupe {
 

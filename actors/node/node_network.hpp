@@ -1,7 +1,7 @@
 #pragma once
-#include "actors/node/health_monitor.hpp"
 #include "actors/node/interfaces.hpp"
-#include "actors/node/log_clock.hpp"
+#include "actors/node/supervisor/health_monitor.hpp"
+#include "actors/node/supervisor/log_clock.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/deadline_timers.hpp"
 #include "protocol/ports.hpp"

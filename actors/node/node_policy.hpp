@@ -1,7 +1,7 @@
 #pragma once
-#include "actors/node/backup.hpp"
+#include "actors/node/applier/backup.hpp"
+#include "actors/node/applier/node_state.hpp"
 #include "actors/node/interfaces.hpp"
-#include "actors/node/node_state.hpp"
 #include "actors/state/request_policy.hpp"
 
 namespace troupe::actors {

@@ -3,10 +3,10 @@
 // in-process cluster on simulated ones.
 
 #include "actors/net/log_limiter.hpp"
-#include "actors/node/admin_requests.hpp"
-#include "actors/node/admission.hpp"
 #include "actors/node/node_actors.hpp"
-#include "actors/node/transfer_requests.hpp"
+#include "actors/node/supervisor/admin_requests.hpp"
+#include "actors/node/supervisor/admission.hpp"
+#include "actors/node/supervisor/transfer_requests.hpp"
 #include "protocol/cluster/tcp_raft_options.hpp"
 
 namespace troupe::actors {

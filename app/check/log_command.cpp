@@ -2,7 +2,7 @@
 
 #include "actors/disk/posix_file_system.hpp"
 #include "actors/disk/rejoin_marker.hpp"
-#include "actors/node/founding.hpp"
+#include "actors/node/directory/founding.hpp"
 #include "actors/trace/content.hpp"
 #include "actors/trace/traced_request.hpp"
 #include "app/check/command.hpp"

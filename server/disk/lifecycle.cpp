@@ -1,6 +1,6 @@
 #include "server/disk/lifecycle.hpp"
 
-#include "actors/node/founding.hpp"
+#include "actors/node/directory/founding.hpp"
 #include "server/disk/backup_manifest.hpp"
 #include "server/disk/data_version.hpp"
 

@@ -1,7 +1,7 @@
 // Wrong options, directories, peers and certificates get one clear error, and lose nothing.
 
 #include "actors/net/dialer.hpp"
-#include "actors/node/frames.hpp"
+#include "actors/node/network/frames.hpp"
 #include "test/node/node_fixture.hpp"
 
 #include <boost/asio/ip/tcp.hpp>

@@ -2,7 +2,7 @@
 
 #include "actors/net/same_user.hpp"
 #include "actors/net/socket_table.hpp"
-#include "actors/node/frames.hpp"
+#include "actors/node/network/frames.hpp"
 #include "test/node/node_fixture.hpp"
 #include "test/support/skip.hpp"
 

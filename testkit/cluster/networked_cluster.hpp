@@ -5,8 +5,8 @@
 // Unstable: this header, and those that it includes, may change in any release.
 
 #include "actors/json/simulator_codec.hpp"
-#include "actors/node/founding.hpp"
-#include "actors/node/node_state.hpp"
+#include "actors/node/applier/node_state.hpp"
+#include "actors/node/directory/founding.hpp"
 #include "actors/node/submission.hpp"
 #include "testkit/check/history/history.hpp"
 #include "testkit/cluster/replica_cluster.hpp"

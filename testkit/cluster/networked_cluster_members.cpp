@@ -1,7 +1,7 @@
 // The members of a networked_cluster that runs nodes: their names and addresses, and the calls that change
 // them.
 
-#include "actors/node/stored_state.hpp"
+#include "actors/node/directory/stored_state.hpp"
 #include "protocol/cluster/host_port.hpp"
 #include "protocol/node_entries.hpp"
 #include "testkit/cluster/simulated_node.hpp"

@@ -1,8 +1,8 @@
 // How a networked_cluster operates its nodes: transfers, backups and restores.
 
 #include "actors/disk/durable_paths.hpp"
-#include "actors/node/backup.hpp"
-#include "actors/node/stored_state.hpp"
+#include "actors/node/applier/backup.hpp"
+#include "actors/node/directory/stored_state.hpp"
 #include "protocol/request_entry.hpp"
 #include "testkit/cluster/simulated_node.hpp"
 

@@ -2,7 +2,7 @@
 // A TCP connection between two simulated nodes. Frames arrive once and in order. What the network loses is
 // sent again after 200 ms, so a lossy or cut link stalls a connection until it heals, or the node gives up.
 
-#include "actors/node/peer_connections.hpp"
+#include "actors/node/network/peer_connections.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 #include "testkit/cluster/virtual_network.hpp"
 

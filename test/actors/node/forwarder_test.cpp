@@ -1,4 +1,4 @@
-#include "actors/node/forwarder.hpp"
+#include "actors/node/router/forwarder.hpp"
 
 #include <doctest/doctest.h>
 

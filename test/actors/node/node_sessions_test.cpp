@@ -1,4 +1,4 @@
-#include "actors/node/node_sessions.hpp"
+#include "actors/node/applier/node_sessions.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "actors/node/read_tracker.hpp"
+#include "actors/node/router/read_tracker.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,8 +1,8 @@
 // The entries, the snapshots and the marker of a node's directory of version 1. test/golden/ has real ones.
 
 #include "actors/disk/metadata_file.hpp"
-#include "actors/node/founding.hpp"
-#include "actors/node/node_state.hpp"
+#include "actors/node/applier/node_state.hpp"
+#include "actors/node/directory/founding.hpp"
 #include "actors/state/key_value_store.hpp"
 #include "protocol/node_entries.hpp"
 #include "protocol/request_entry.hpp"

@@ -1,8 +1,8 @@
 // A program sees, steers, backs up and restores its cluster of nodes.
 
 #include "actors/disk/metadata_file.hpp"
-#include "actors/node/backup.hpp"
-#include "actors/node/stored_state.hpp"
+#include "actors/node/applier/backup.hpp"
+#include "actors/node/directory/stored_state.hpp"
 #include "journal.hpp" // of docs/examples
 #include "protocol/request_entry.hpp"
 #include "test/support/process.hpp"

@@ -1,7 +1,7 @@
 // One slow member, link, reader or clock does not stop a cluster of nodes. Equal ones do not move its leader.
 
-#include "actors/node/health_monitor.hpp"
-#include "actors/node/log_clock.hpp"
+#include "actors/node/supervisor/health_monitor.hpp"
+#include "actors/node/supervisor/log_clock.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 #include "testkit/cluster/networked_cluster.hpp"
 

@@ -192,7 +192,7 @@ void history_collector::on_configuration(const value& members) {
   }
 }
 
-/// Whether a node's write is executed where it is in the log; see actors/node/node_sessions.hpp.
+/// Whether a node's write is executed where it is in the log; see actors/node/applier/node_sessions.hpp.
 bool history_collector::takes_its_turn(const value& write) {
   auto& session = node_sessions_[write["id"]["client"].text];
   const auto& sequence = write["sequence"];

@@ -1,0 +1,118 @@
+#include "actors/node/applier/backup.hpp"
+
+#include "actors/node/problems.hpp"
+#include "protocol/encoding.hpp"
+#include "protocol/quote.hpp"
+#include "protocol/snapshot_format.hpp"
+
+namespace troupe::actors {
+
+namespace {
+
+constexpr std::string_view backup_signature = "troupe-node-backup ";
+constexpr std::string_view backup_version = "1\n";
+constexpr std::size_t part_bytes = default_snapshot_chunk_bytes;
+/// A view is lost when the leader sends a snapshot, or when the state machine gives it up.
+constexpr int max_backup_attempts = 3;
+
+std::string checksum_bytes(const stable_hasher& hasher) {
+  std::string bytes;
+  encoding::write(bytes, hasher.value());
+  return bytes;
+}
+
+/// Returns the size of the file without its checksum, or nullopt if that does not match.
+std::optional<std::uint64_t> verify_checksum(const disk::file& file) {
+  constexpr std::size_t trailer_bytes = sizeof(std::uint64_t);
+  stable_hasher hasher;
+  for (std::uint64_t offset = 0;; offset += part_bytes) {
+    const auto part = file.read(offset, part_bytes + trailer_bytes);
+    const auto content_bytes = part.size() - std::min(part.size(), trailer_bytes);
+    hasher.add_chunk(std::string_view(part).substr(0, content_bytes));
+    if (content_bytes < part_bytes)
+      return part.substr(content_bytes) == checksum_bytes(hasher) ? std::optional(offset + content_bytes)
+                                                                  : std::nullopt;
+  }
+}
+
+} // namespace
+
+std::string backup_producer::take_view(state_machine& state, const replicated_state& progress) {
+  if (attempts_++ > 0)
+    sink_->restart();
+  view_ = state.take_snapshot();
+  index_ = progress.applied();
+  hasher_ = {};
+  auto header = std::string(backup_signature).append(backup_version);
+  write_text(header, application_);
+  write_number(header, progress.applied_term().value);
+  write_number(header, index_.value);
+  write_number(header, static_cast<std::uint64_t>(progress.applied_time().ms));
+  return header;
+}
+
+backup_producer::step backup_producer::advance(state_machine& state, const replicated_state& progress) {
+  if (has_failed())
+    return step::ended;
+  if (!sink_->has_room())
+    return step::waiting;
+  if (view_ && view_->is_abandoned())
+    drop_view();
+  if (!view_ && attempts_ == max_backup_attempts) {
+    sink_->fail("the state has changed too much while it was saved. Try another node, or a quieter time");
+    return step::ended;
+  }
+  std::string part;
+  bool is_last = false;
+  if (auto failure = failure_of("saving the state has thrown: ", [&] {
+        if (!view_)
+          part = take_view(state, progress);
+        is_last = view_->write_chunk(part, part_bytes);
+      })) {
+    sink_->fail(std::move(*failure));
+    return step::ended;
+  }
+  hasher_.add_chunk(part);
+  sink_->write(is_last ? part + checksum_bytes(hasher_) : std::move(part));
+  if (is_last)
+    sink_->complete(index_);
+  return is_last ? step::ended : step::written;
+}
+
+loaded_state read_backup(const disk::file& file, const std::string& path, std::string_view application,
+                         const state_machine_factory& make_state) {
+  const auto expect = [&](bool condition, std::string_view problem) {
+    if (!condition)
+      throw disk::disk_error(fmt::format("{}: {}", path, problem));
+  };
+  expect(file.read(0, backup_signature.size()) == backup_signature, "is not the backup of a node");
+  const auto size = verify_checksum(file);
+  expect(size.has_value(), "is truncated or damaged");
+  const auto read_part = [&](std::uint64_t offset) {
+    return file.read(offset, std::min<std::uint64_t>(part_bytes, *size - offset));
+  };
+
+  snapshot_parser header;
+  header.feed(read_part(0), true);
+  header.expect(backup_signature);
+  expect(header.accept(backup_version), "was written by a later version of Troupe");
+  const std::string owner(header.text());
+  loaded_state loaded{nullptr,
+                      header.number(),
+                      header.number(),
+                      {static_cast<std::int64_t>(header.number(max_wall_time.ms))}};
+  expect(!header.stopped(), "has an invalid header");
+  expect(owner == application,
+         fmt::format("belongs to the application {}, not {}", printable(owner), application));
+
+  loaded.state = make_state();
+  const auto reader = loaded.state->make_snapshot_reader_with(make_state);
+  auto error = reader->read(header.take_rest(), *size <= part_bytes);
+  for (std::uint64_t offset = part_bytes; offset < *size && !error; offset += part_bytes)
+    error = reader->read(read_part(offset), offset + part_bytes >= *size);
+  expect(!error, "the state machine cannot load it: " + error.value_or(""));
+  loaded.state->load_snapshot(*reader);
+  return loaded;
+}
+
+} // namespace troupe::actors

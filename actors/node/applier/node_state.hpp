@@ -1,0 +1,51 @@
+#pragma once
+// The replicated state of a node: the application's state machine, the sessions, and the table of members.
+
+#include "actors/node/applier/node_members.hpp"
+#include "actors/node/applier/node_sessions.hpp"
+#include "actors/node/types.hpp"
+#include "actors/state/wrapped_state.hpp"
+
+namespace troupe::actors {
+
+class node_state final : public wrapped_state {
+ public:
+  explicit node_state(state_machine_factory make_state) : wrapped_state(std::move(make_state)) {}
+
+  /// Call before the first entry of the log.
+  void set_founders(const std::vector<cluster::initial_member>& founders) {
+    members_ = node_members(founders);
+  }
+  /// Makes this the state of a new cluster, whose only member is `founder`.
+  void restore(const cluster::initial_member& founder, loaded_state loaded) {
+    set_founders({founder});
+    replace_inner(std::move(loaded.state));
+    time_ = loaded.time;
+  }
+  /// Executes the write in an entry if it is the next of its session. `sessions` then has its reply.
+  /// Precondition: it has a sequence.
+  node_sessions::verdict apply_write(const node_request& write, const raft::entry& entry);
+  /// Applies an entry that is no request: a session, a join or a configuration.
+  void apply_control_entry(const raft::entry& entry);
+
+  /// Decodes the reply that `sessions` holds for an administrative operation.
+  static admin_result admin_result_of(const node_sessions::held_reply& held);
+
+  node_sessions& sessions() { return sessions_; }
+  const node_members& members() const { return members_; }
+
+  std::unique_ptr<snapshot_writer> take_snapshot() override;
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
+  /// Creates a parser that checks all but the state machine's part, and so runs none of the application's
+  /// code. Its result cannot be loaded.
+  static std::unique_ptr<raft::snapshot_reader> make_header_reader();
+  void load_snapshot(raft::snapshot_reader& source) override;
+
+ private:
+  std::string apply_admin(const admin_operation& operation, const raft::entry& entry);
+
+  node_sessions sessions_;
+  node_members members_;
+};
+
+} // namespace troupe::actors

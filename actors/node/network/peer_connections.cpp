@@ -1,0 +1,495 @@
+#include "actors/node/network/peer_connections.hpp"
+
+#include "protocol/cluster/host_port.hpp"
+#include "protocol/quote.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::actors {
+
+namespace {
+
+constexpr duration min_redial_delay = std::chrono::milliseconds(50);
+constexpr duration max_redial_delay = std::chrono::seconds(1);
+/// At this limit, the oldest is closed, so that idle connections cannot lock out the peers.
+constexpr std::size_t max_pending_handshakes = 32;
+/// The limit on the peers that this node knows only because they have connected.
+constexpr std::ptrdiff_t max_unknown_peers = 64;
+
+/// A node may send requests, and open sessions, only in its own name.
+bool is_from(replica_id sender, const node_message& message) {
+  if (const auto* const request = std::get_if<node_request>(&message))
+    return parse_replica_id(request->id.client) == sender;
+  const auto* const opening = std::get_if<open_session>(&message);
+  return !opening || opening->node == sender;
+}
+
+/// Sends against the flow of an inbound connection, whose other end may never read.
+void send_back(connection& link, const frames::frame& message) {
+  if (link.queued_bytes() < frames::max_handshake_bytes)
+    link.send(message);
+}
+
+} // namespace
+
+peer_connections::peer_connections(const node_identity& identity, cluster::directory_id directory,
+                                   session_id session, const node_members& members, connection_host& host,
+                                   connection_listener& listener)
+    : identity_(identity), members_(members), host_(host), listener_(listener), own_{directory},
+      session_(session) {}
+
+void peer_connections::set_peers(const std::vector<endpoint>& wanted) {
+  for (auto& other : peers_) {
+    other.is_wanted = std::ranges::count(wanted, other.endpoint) > 0;
+    if (other.inbound && is_in_cluster(other) && members_.has_left(other.sender.id))
+      close_inbound(other); // its next `hello` is refused
+  }
+  for (const auto& other : wanted)
+    if (other != identity_.self() && !find(other)) {
+      auto& added = find_or_add(other);
+      added.is_wanted = true;
+      dial(added);
+    }
+}
+
+void peer_connections::announce(std::string cluster_name, replica_id id) {
+  cluster_ = std::move(cluster_name);
+  own_.id = id;
+  for (auto& to : peers_) {
+    if (const auto previous = std::exchange(to.outbound, nullptr)) {
+      previous->close();
+      to.state = outbound_state::idle;
+    }
+    if (to.inbound && !to.inbound_cluster.empty() && !is_in_cluster(to))
+      close_inbound(to); // its next `hello` is refused
+    else if (to.inbound)
+      to.inbound->send(frames::welcome{own_, session_});
+    dial(to);
+  }
+}
+
+void peer_connections::reconnect() {
+  for (auto& to : peers_)
+    if (to.state == outbound_state::open) {
+      std::exchange(to.outbound, nullptr)->abort();
+      to.state = outbound_state::idle;
+      dial(to);
+    }
+}
+
+void peer_connections::close() {
+  is_closed_ = true;
+  for (auto& other : peers_) {
+    other.state = outbound_state::idle;
+    for (auto* const end : {&other.outbound, &other.inbound})
+      if (*end)
+        std::exchange(*end, nullptr)->close();
+  }
+  for (const auto& other : std::exchange(handshakes_, {}))
+    other.link->close();
+}
+
+bool peer_connections::send(peer& to, const frames::frame& message) {
+  if (to.state != outbound_state::open || to.outbound->queued_bytes() > max_queued_bytes)
+    return false;
+  if (const auto* const raft = std::get_if<frames::for_raft>(&message))
+    to.monitor.on_raft_message(raft->message);
+  to.monitor.on_queued(to.outbound->send(message));
+  return true;
+}
+
+bool peer_connections::send(replica_id to, const frames::frame& message) {
+  bool is_queued = false;
+  for (auto& other : peers_)
+    if (other.receiver.id != no_replica && (to == other.receiver.id || to == no_replica))
+      is_queued |= send(other, message);
+  return is_queued;
+}
+
+void peer_connections::send_request(const endpoint& to, const cluster::bootstrap_request& request) {
+  if (auto* const other = find(to))
+    send(*other, frames::for_founding{request});
+}
+
+void peer_connections::send_reply(const endpoint& to, const frames::bootstrap_reply& reply) {
+  if (const auto* const other = find(to); other && other->inbound)
+    send_back(*other->inbound, reply);
+}
+
+void peer_connections::check() {
+  const auto now = host_.now();
+  for (auto& to : peers_) {
+    if (std::chrono::seconds(++to.idle_checks) > 2 * peer_timeout && to.inbound && !to.is_wanted)
+      close_inbound(to);
+    if (to.state == outbound_state::handshaking && now >= to.hello_sent_at + peer_timeout)
+      fail(to, "it accepts the connection, but does not answer");
+    else if (to.state == outbound_state::open && to.monitor.check_silence(now, peer_timeout))
+      fail(to, "the connection is open, but nothing comes back");
+    else
+      send(to, frames::echo{});
+  }
+  std::erase_if(peers_, [](const peer& other) {
+    const bool is_obsolete = !other.is_wanted && !other.inbound && other.state != outbound_state::dialing;
+    if (is_obsolete && other.outbound)
+      other.outbound->close();
+    return is_obsolete;
+  });
+  for (; !handshakes_.empty() && now >= handshakes_.front().accepted_at + peer_timeout;
+       handshakes_.pop_front())
+    handshakes_.front().link->close();
+}
+
+// ---- what is known about a peer
+
+std::string peer_connections::failure(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found ? found->failure : other == identity_.self() ? "" : peer{}.failure;
+}
+
+bool peer_connections::is_in_other_cluster(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->is_in_other_cluster;
+}
+
+const frames::credentials* peer_connections::reached_at(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->state == outbound_state::open ? &found->receiver : nullptr;
+}
+
+/// A peer sends an echo every second.
+const frames::credentials* peer_connections::heard_from(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->inbound && std::chrono::seconds(found->idle_checks) < peer_timeout ? &found->sender
+                                                                                            : nullptr;
+}
+
+bool peer_connections::is_responsive(const endpoint& other) const {
+  const auto* const found = find(other);
+  return found && found->idle_checks < 2;
+}
+
+const endpoint* peer_connections::endpoint_of(replica_id id) const {
+  const auto found = std::ranges::find_if(
+      peers_, [&](const peer& other) { return is_in_cluster(other) && other.sender.id == id; });
+  return found == peers_.end() ? nullptr : &found->endpoint;
+}
+
+// ---- the connections on which this node sends
+
+void peer_connections::dial(peer& to) {
+  if (is_closed_ || to.state != outbound_state::idle)
+    return;
+  to.state = outbound_state::dialing;
+  host_.dial(to.endpoint, to.hints);
+}
+
+void peer_connections::on_dialed(const endpoint& other, connection_ptr established) {
+  if (is_closed_)
+    return established->close();
+  auto& to = find_or_add(other);
+  to.state = outbound_state::handshaking;
+  to.hello_sent_at = host_.now();
+  to.outbound = std::move(established);
+  to.outbound->send(frames::hello{.application = identity_.application,
+                                  .cluster = cluster_,
+                                  .sender = identity_.self(),
+                                  .receiver = other.name,
+                                  .credentials = {own_},
+                                  .session = {session_}});
+}
+
+void peer_connections::on_dial_failed(const endpoint& other, std::string reason) {
+  if (is_closed_)
+    return;
+  fail(find_or_add(other), std::move(reason));
+}
+
+void peer_connections::fail(peer& to, std::string reason) {
+  if (const auto broken = std::exchange(to.outbound, nullptr))
+    broken->close();
+  to.hints.failures += std::exchange(to.state, outbound_state::idle) == outbound_state::open ? 0 : 1;
+  host_.schedule(to.backoff, [this, other = to.endpoint] {
+    if (auto* const remaining = find(other))
+      dial(*remaining);
+  });
+  to.backoff = std::clamp(2 * to.backoff, min_redial_delay, max_redial_delay);
+  if (std::exchange(to.failure, std::move(reason)) != to.failure)
+    listener_.on_peer_changed(to.endpoint);
+}
+
+void peer_connections::on_outbound_frame(peer& to, frames::frame received) {
+  const bool is_open = to.state == outbound_state::open;
+  if (const auto* const receipt = std::get_if<cluster::receipt>(&received); receipt && is_open) {
+    if (to.monitor.on_receipt(*receipt, host_.now()))
+      report(to.receiver.id, raft::link_progress{to.receiver.id, raft::progress_kind::reported});
+  } else if (std::holds_alternative<frames::echo>(received) && is_open) {
+    to.monitor.on_echo();
+    to.backoff = {};
+  } else if (auto* const reply = std::get_if<frames::bootstrap_reply>(&received); reply && is_open) {
+    listener_.on_bootstrap_reply(to.endpoint, std::move(*reply));
+  } else if (const auto* const welcome = std::get_if<frames::welcome>(&received)) {
+    on_welcome(to, *welcome);
+  } else if (const auto* const refusal = std::get_if<frames::refusal>(&received)) {
+    on_refusal(to, *refusal);
+  } else {
+    fail(to, "it has sent an unexpected message");
+  }
+}
+
+void peer_connections::on_welcome(peer& to, const frames::welcome& welcome) {
+  if (std::exchange(to.state, outbound_state::open) != outbound_state::open)
+    to.monitor.on_connected();
+  to.outbound->max_frame_bytes = frames::max_reply_bytes;
+  to.receiver = welcome.receiver;
+  to.receiver_session = welcome.session;
+  to.hints = {to.outbound->remote_host()};
+  to.failure.clear();
+  to.is_in_other_cluster = false;
+  report(to.receiver.id, peer_connected{to.receiver.id});
+  listener_.on_peer_changed(to.endpoint);
+}
+
+/// A node that was down for long may know none of the current members. It believes one that has connected
+/// to it as a member of its cluster, but no other peer that it has merely dialed back.
+void peer_connections::on_refusal(peer& to, const frames::refusal& refusal) {
+  to.is_in_other_cluster = refusal.is_other_cluster.value;
+  if (refusal.has_left.value && !cluster_.empty() && (to.is_wanted || is_in_cluster(to)))
+    listener_.on_removed();
+  fail(to, "it refuses this node: " + printable(refusal.reason, frames::max_handshake_bytes));
+}
+
+// ---- the connections on which this node receives
+
+void peer_connections::on_accepted(connection_ptr accepted) {
+  if (is_closed_)
+    return accepted->close();
+  if (handshakes_.size() == max_pending_handshakes) {
+    handshakes_.front().link->close();
+    handshakes_.pop_front();
+  }
+  handshakes_.push_back({std::move(accepted), host_.now()});
+}
+
+/// Returns why the sender is refused, in words that make sense at both ends; empty if it is not.
+std::string peer_connections::check_hello(const frames::hello& hello, const connection& source) const {
+  const auto& own_name = identity_.name;
+  const auto name = printable(hello.sender.name);
+  if (hello.version != frames::protocol_version)
+    return fmt::format("{} speaks version {} of the protocol, and {} version {}", name, hello.version,
+                       own_name, frames::protocol_version);
+  if (const auto certified = source.certificate_name(); certified && *certified != hello.sender.name)
+    return fmt::format("{} has a certificate that was issued to {}", name, printable(*certified));
+  if (hello.application != identity_.application)
+    return fmt::format("{} runs the application {}, and {} runs {}", name, printable(hello.application),
+                       own_name, identity_.application);
+  if (hello.receiver != own_name)
+    return fmt::format("{} has dialed {}, but has reached {}", name, printable(hello.receiver), own_name);
+  if (hello.sender == identity_.self())
+    return fmt::format("two nodes are {} at {}", name, hello.sender.address);
+  if (!identity_.uses_tls && !is_loopback_host(host_part(hello.sender.address)))
+    return fmt::format("{} is not on loopback, and {} has no peer_certs", name, own_name);
+  if (!find(hello.sender) && std::ranges::count(peers_, false, &peer::is_wanted) >= max_unknown_peers)
+    return fmt::format("too many nodes that {} does not know are connected to it", own_name);
+  return {};
+}
+
+std::optional<frames::refusal> peer_connections::check_membership(const frames::hello& hello) const {
+  const auto& name = hello.sender.name;
+  const auto id = hello.credentials.value.id;
+  if (hello.cluster.empty()) {
+    if (const auto* const namesake = find(hello.sender);
+        namesake && namesake->inbound && is_in_cluster(*namesake))
+      return {
+          {fmt::format("{} has an empty directory, but a member of that name and address is connected to {}",
+                       name, identity_.name)}};
+    return std::nullopt;
+  }
+  if (cluster_.empty())
+    return std::nullopt;
+  if (hello.cluster != cluster_)
+    return {{.reason = fmt::format("{} belongs to the cluster {}, and {} to {}", name,
+                                   printable(hello.cluster), identity_.name, cluster_),
+             .is_other_cluster = {true}}};
+  if (members_.has_left(id))
+    return {{.reason = fmt::format("{} has been removed or replaced", name), .has_left = {true}}};
+  if (const auto* const owner = members_.find_any(id);
+      id == no_replica || id == own_.id || (owner && owner->endpoint() != hello.sender))
+    return {{fmt::format("{} at {} claims the id {}, which is not its own", name, hello.sender.address,
+                         to_string(id))}};
+  return std::nullopt;
+}
+
+/// A process on a copy of a member's directory would vote under that member's id. The same member after a
+/// power loss looks alike, but its machine answers the echo by resetting the old connection.
+std::optional<frames::refusal> peer_connections::check_for_copy(const frames::hello& hello) {
+  auto* const original = find(hello.sender);
+  if (!heard_from(hello.sender) || !is_in_cluster(*original) || original->sender != hello.credentials.value ||
+      original->sender_session == hello.session.value)
+    return std::nullopt;
+  send_back(*original->inbound, frames::echo{});
+  return {{fmt::format(
+      "another process with the directory of {} is connected to {}. If that is still running, one of "
+      "the two runs on a copy, and must be stopped",
+      hello.sender.name, identity_.name)}};
+}
+
+void peer_connections::on_hello(handshake_list::iterator source, const frames::frame& received) {
+  const auto link = source->link;
+  const auto* const hello = std::get_if<frames::hello>(&received);
+  if (!hello || source->is_refused)
+    return on_closed(*link, "it does not begin with a handshake");
+  auto reason = check_hello(*hello, *link);
+  auto refusal = reason.empty() ? check_membership(*hello) : frames::refusal{std::move(reason)};
+  if (!refusal)
+    refusal = check_for_copy(*hello);
+  if (!refusal) {
+    handshakes_.erase(source);
+    return admit(*hello, link);
+  }
+  source->is_refused = true;
+  listener_.on_rejected(
+      fmt::format("refused a connection from {}: {}", link->remote_host(), refusal->reason));
+  link->send(*refusal);
+}
+
+void peer_connections::admit(const frames::hello& hello, const connection_ptr& link) {
+  auto& from = find_or_add(hello.sender);
+  if (const auto previous = std::exchange(from.inbound, link))
+    previous->close(); // any frames that are left on it are stale
+  from.sender = hello.credentials.value;
+  from.sender_session = hello.session.value;
+  from.inbound_cluster = hello.cluster;
+  from.idle_checks = 0;
+  from.monitor.on_accepted();
+  link->max_frame_bytes = frames::max_bytes;
+  link->send(frames::welcome{own_, session_});
+  if (is_in_cluster(from)) // a joining node must be reachable under its address
+    from.hints.last_host = link->remote_host();
+  // A peer that has restarted waits neither for the backoff, nor for a connection to its last process to
+  // fail.
+  if (from.state == outbound_state::open && from.receiver == from.sender &&
+      from.receiver_session != from.sender_session)
+    fail(from, "it has restarted");
+  dial(from);
+  if (cluster_.empty() && !hello.cluster.empty())
+    listener_.on_member_seen(from.endpoint);
+}
+
+void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> received, std::size_t bytes,
+                                       std::size_t partial_bytes) {
+  const auto link = from.inbound;
+  const auto id = from.sender.id;
+  from.idle_checks = 0;
+  peer_events events;
+  from_node messages{id, {}};
+  std::optional<cluster::bootstrap_request> last_request;
+  bool is_valid = true;
+  for (auto next = received.begin(); next != received.end() && is_valid; ++next) {
+    if (auto* const raft = std::get_if<frames::for_raft>(&*next))
+      events.list.emplace_back(raft::received{id, std::move(raft->message)});
+    else if (auto* const node = std::get_if<frames::for_node>(&*next); node && is_from(id, node->message))
+      messages.messages.push_back(std::move(node->message));
+    else if (auto* const asked = std::get_if<frames::for_founding>(&*next))
+      last_request = std::move(asked->request);
+    else if (std::holds_alternative<frames::echo>(*next))
+      send_back(*link, *next);
+    else
+      is_valid = false;
+  }
+  const auto [receipt, is_progress] = from.monitor.on_read(bytes, partial_bytes, host_.now());
+  if (receipt)
+    send_back(*link, *receipt);
+  if (is_progress)
+    events.list.emplace_back(raft::link_progress{id, raft::progress_kind::arriving});
+  if (is_in_cluster(from) && !events.list.empty())
+    listener_.on_events(std::move(events));
+  if (is_in_cluster(from) && !messages.messages.empty())
+    listener_.on_messages(std::move(messages));
+  if (last_request)
+    listener_.on_bootstrap_request(from.endpoint, *last_request);
+  if (!is_valid)
+    on_closed(*link, "it has sent an unexpected message");
+}
+
+void peer_connections::close_inbound(peer& from) {
+  std::exchange(from.inbound, nullptr)->close();
+  if (is_in_cluster(from))
+    report(from.sender.id, raft::connection_closed{from.sender.id});
+}
+
+// ---- both kinds
+
+void peer_connections::on_read(connection& source, std::vector<frames::frame> received, std::size_t bytes,
+                               std::size_t partial_bytes) {
+  if (auto* const from = find(&peer::inbound, source))
+    return on_inbound_read(*from, std::move(received), bytes, partial_bytes);
+  for (auto& message : received)
+    if (auto* const to = find(&peer::outbound, source))
+      on_outbound_frame(*to, std::move(message));
+    else if (const auto found = find_handshake(source); found != handshakes_.end())
+      on_hello(found, message);
+}
+
+void peer_connections::on_closed(connection& source, const std::string& violation) {
+  if (auto* const to = find(&peer::outbound, source)) {
+    // It keeps only one connection from this node, which dials both addresses.
+    const auto namesake = std::ranges::find_if(peers_, [to](const peer& other) {
+      return &other != to && other.endpoint.name == to->endpoint.name && other.inbound;
+    });
+    if (namesake != peers_.end() && !to->inbound && violation.empty())
+      return fail(*to, fmt::format("a node of that name gives its address as {}. Every initial_cluster must "
+                                   "spell a node's address in the same way",
+                                   printable(namesake->endpoint.address)));
+    const auto* const usual = to->state == outbound_state::open
+                                  ? "the connection has closed"
+                                  : "it closes the connection without an answer. It may be shutting down, be "
+                                    "another program, or not "
+                                    "accept this node's use of TLS, or its certificate";
+    return fail(*to, violation.empty() ? usual : violation);
+  }
+  auto* const from = find(&peer::inbound, source);
+  const auto found = find_handshake(source);
+  if (!violation.empty() && (from || found != handshakes_.end()))
+    listener_.on_rejected(fmt::format("closed a connection from {}: {}", source.remote_host(), violation));
+  if (from) {
+    close_inbound(*from);
+  } else if (found != handshakes_.end()) {
+    source.close();
+    handshakes_.erase(found);
+  }
+}
+
+/// Only members hear of events, and only about each other.
+void peer_connections::report(replica_id about, peer_events::event event) const {
+  if (cluster_.empty() || about == no_replica)
+    return;
+  peer_events events;
+  events.list.push_back(std::move(event));
+  listener_.on_events(std::move(events));
+}
+
+peer_connections::peer& peer_connections::find_or_add(const endpoint& other) {
+  auto* const found = find(other);
+  return found ? *found : peers_.emplace_back(peer{other});
+}
+
+const peer_connections::peer* peer_connections::find(const endpoint& other) const {
+  const auto found = std::ranges::find(peers_, other, &peer::endpoint);
+  return found == peers_.end() ? nullptr : &*found;
+}
+
+peer_connections::peer* peer_connections::find(connection_ptr peer::*end, const connection& source) {
+  const auto found =
+      std::ranges::find_if(peers_, [&](const peer& other) { return (other.*end).get() == &source; });
+  return found == peers_.end() ? nullptr : &*found;
+}
+
+peer_connections::handshake_list::iterator peer_connections::find_handshake(const connection& source) {
+  return std::ranges::find_if(handshakes_,
+                              [&](const pending_handshake& other) { return other.link.get() == &source; });
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,45 @@
+#include "actors/node/process/backup_file.hpp"
+
+#include "actors/node/problems.hpp"
+
+namespace troupe::actors {
+
+void backup_file::answer(reply result) {
+  if (!is_answered_.exchange(true))
+    result_.set_value(std::move(result));
+}
+
+void backup_file::post(std::function<void()> step) {
+  writer_.post([this, self = shared_from_this(), step = std::move(step)] {
+    auto failure = is_answered() ? std::nullopt : failure_of("", step);
+    if (failure || is_answered())
+      file_.reset();
+    if (failure)
+      answer({outcome::no_effect, std::move(*failure)});
+  });
+}
+
+void backup_file::restart() {
+  post([this] { file_.emplace(path_); });
+}
+
+void backup_file::write(std::string part) {
+  queued_bytes_ += part.size();
+  post([this, part = std::move(part)] {
+    file_->append(part);
+    queued_bytes_ -= part.size();
+  });
+}
+
+void backup_file::complete(log_index index) {
+  post([this, index] {
+    file_->publish();
+    answer({outcome::ok, fmt::format("{} has the state at index {}", path_.string(), index.value)});
+  });
+}
+
+void backup_file::fail(std::string reason) {
+  post([reason = std::move(reason)] { throw std::runtime_error(reason); });
+}
+
+} // namespace troupe::actors
