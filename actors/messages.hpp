@@ -2,6 +2,7 @@
 // The messages between the four actors. interfaces.hpp says who sends each, and what answers it. The messages
 // between replicas are in protocol/messages.hpp.
 
+#include "actors/disk/storage.hpp"
 #include "actors/trace/fwd.hpp"
 #include "protocol/client_messages.hpp"
 #include "protocol/histogram.hpp"
@@ -168,21 +169,6 @@ struct client_requests {
   TROUPE_FIELDS("client_requests", list);
 };
 
-/// A message that only one kind of `request_policy` understands.
-class policy_message {
- public:
-  virtual ~policy_message() = default;
-  /// Packs the message for a trace, and returns the function that prints its `type` and `content`.
-  virtual trace::member_printer pack(trace::packer& out) const = 0;
-};
-
-/// Carries a message to the router's policy. A trace shows that message instead.
-struct for_policy {
-  std::shared_ptr<policy_message> message;
-  trace::member_printer pack(trace::packer& out) const { return message->pack(out); }
-  TROUPE_FIELDS("for_policy");
-};
-
 /// Newly committed entries, to be applied in order.
 struct committed {
   std::vector<raft::entry_ptr> entries;
@@ -255,6 +241,7 @@ struct desired_members {
 
 /// Asks how far the log has got.
 struct progress_request {
+  bool stores_commit = false; ///< also write the commit index, which otherwise waits for the next entry
   TROUPE_FIELDS("progress_request");
 };
 
@@ -264,6 +251,7 @@ struct log_progress {
   wall_time last_timestamp;
   duration write_age{0};               ///< of the oldest write that is not durable yet; 0 if there is none
   std::vector<replica_id> voters = {}; ///< in the latest configuration, which the router may not have yet
+  log_index last = {};
   TROUPE_FIELDS("log_progress", commit, stored, write_age);
 };
 
@@ -272,7 +260,21 @@ struct read_indexes {
   log_index index; ///< for those that are ready
   std::vector<raft::read_ready> ready;
   std::vector<raft::rejected_read> rejected;
+  wall_time log_time = {};       ///< what an entry would get now
+  wall_time last_timestamp = {}; ///< of the last entry
   TROUPE_FIELDS("read_indexes", index, ready, rejected);
+};
+
+/// Asks whether the log can grow, and says which room it must leave until the next request.
+struct log_room_request {
+  bool keeps_snapshot_room = false; ///< see `disk_log::keep_snapshot_room`
+  bool keeps_catch_up_room = false; ///< see `disk_log::keep_catch_up_room`
+  TROUPE_FIELDS("log_room_request");
+};
+
+struct log_room {
+  room_level level = room_level::ample;
+  TROUPE_FIELDS("log_room", level);
 };
 
 /// Asks for the state of the log store.

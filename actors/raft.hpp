@@ -28,6 +28,8 @@ struct raft_setup {
   /// If set, outcomes are batched, because each message to the router costs a wakeup, and proposals do not
   /// wait for the router's or the network's mailbox.
   bool router_on_other_thread = false;
+  /// If not, `committed::should_reply` is never set, so a backlog of entries need not stay in memory.
+  bool replies_as_leader = true;
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
   trace::replica_namer name_of = nullptr; ///< for the log; null calls replicas by their ids
 };
@@ -71,7 +73,8 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   void batch_proposals(raft::propose& proposal);
   void flush_outcomes();
   void answer_reads(raft::effects& output);
-  void report_progress();
+  void report_progress(const progress_request& request);
+  void store(raft::storage_write update);
   void deliver_commits();
   bool has_queued_requests() const;
   void report_leader_contact();
@@ -93,6 +96,8 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   duration timeout_extension_{0};                                ///< as last sent to the router
   std::optional<std::chrono::microseconds> log_origin_; ///< see set_log_clock; empty: log time stands still
   bool router_on_other_thread_;
+  bool replies_as_leader_;
+  log_index written_commit_; ///< the highest commit index that the log store has been given
   std::vector<raft::entry_data> batch_;
   std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
   commit_queue commits_;

@@ -57,7 +57,7 @@ class replica : public actor_group {
   const actors::router& router() const { return inspect<actors::router>(actor_kind::router); }
 
  private:
-  replica(spawner where, replica_setup& setup, std::unique_ptr<request_policy> policy,
+  replica(spawner where, replica_setup& setup, std::unique_ptr<exactly_once> state,
           std::shared_ptr<replica_handles> handles);
 
   std::shared_ptr<replica_handles> handles_;

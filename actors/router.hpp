@@ -1,7 +1,8 @@
 #pragma once
 #include "actors/interfaces.hpp"
 #include "actors/runtime/actor_base.hpp"
-#include "actors/state/request_policy.hpp"
+#include "actors/state/exactly_once.hpp"
+#include "actors/state/replicated_state.hpp"
 
 #include <boost/container/deque.hpp>
 #include <boost/container/flat_map.hpp>
@@ -19,16 +20,16 @@ namespace troupe::actors {
 /// (index, term), or a read that awaits confirmation. It gets exactly one reply, or none if another leader
 /// commits its entry and replies instead. A write that may still commit, or may have committed, is never
 /// redirected, because the client would execute it twice.
-class router : public actor_base<router_actor, router_handles>, router_context {
+class router : public actor_base<router_actor, replica_handles> {
  public:
-  /// @param policy  executes the requests, and recognizes duplicates
-  router(caf::actor_config& config, handles_ptr<router_handles> actors, replica_id self,
-         std::unique_ptr<request_policy> policy, router_options options, host host_callbacks);
+  /// @param state  executes the requests, and recognizes duplicates
+  router(caf::actor_config& config, handles_ptr<replica_handles> actors, replica_id self,
+         std::unique_ptr<exactly_once> state, router_options options, host host_callbacks);
   const char* name() const override { return "router"; }
   behavior_type make_behavior() override;
 
   /// For inspection by tests. Only valid while no actor is running.
-  wrapped_state& state() const { return policy_->state(); }
+  wrapped_state& state() const { return *state_; }
   std::size_t parked_count() const { return parked_.size(); }
   std::size_t in_flight_count() const;
   /// The number of pending requests, in any state.
@@ -37,6 +38,12 @@ class router : public actor_base<router_actor, router_handles>, router_context {
   std::optional<instant> lease_until() const { return lease_until_; }
 
  private:
+  struct routed_request {
+    request_id id;
+    troupe::command command;     ///< empty for a write
+    raft::entry_data entry = {}; ///< what a write puts into the log; empty for a read
+    bool is_read() const { return entry.size() == 0; }
+  };
   struct pending_write {
     log_index index; ///< 0 until Raft reports the proposal's outcome
     term_number term;
@@ -47,22 +54,8 @@ class router : public actor_base<router_actor, router_handles>, router_context {
     std::size_t operator()(const request_id& id) const;
   };
 
-  // ---- for the policy
-  instant time() override { return now(); }
-  const raft::soft_state& soft_state() const override { return soft_state_; }
-  const replicated_state& progress() const override { return state_; }
-  bool is_stopping() const override { return actors_->is_stopping; }
-  void log(log_level level, const std::string& line) override { host_.log(level, line); }
-  void accept(routed_request request) override;
-  bool is_pending(const request_id& id) const override { return pending_.contains(id); }
-  bool is_proposed(const request_id& id) override { return find_write(id) != nullptr; }
-  void reply(client_reply message) override;
-  void forget(const request_id& id) override { pending_.erase(id); }
-  void propose(raft::entry_data entry) override;
-  void compact_log() override;
-  void set_timer(instant deadline, for_policy message) override { send_at(deadline, std::move(message)); }
-
   // ---- routing
+  void on_role_changed(const role_changed& change);
   void on_request(client_request request);
   bool try_reply_locally(const routed_request& request);
   void retry(routed_request request);
@@ -76,8 +69,11 @@ class router : public actor_base<router_actor, router_handles>, router_context {
   // ---- writes
   /// Returns the write if it is proposed or in the log, else nullptr. Valid until the request completes.
   std::optional<pending_write>* find_write(const request_id& id);
+  bool is_proposed(const request_id& id) { return find_write(id) != nullptr; }
+  bool reply_to_duplicate(const request_id& id);
   void on_proposal_outcome(const raft::proposal_outcome& outcome);
   void apply(const committed& commit);
+  void execute(const raft::entry& entry, bool should_reply);
   void complete_write(const raft::entry& entry);
   void retry_superseded_writes();
   void retry_or_drop(const request_id& id);
@@ -94,11 +90,18 @@ class router : public actor_base<router_actor, router_handles>, router_context {
   bool try_lease_read(const routed_request& request);
   void on_read_rejected(const raft::rejected_read& rejected);
 
+  client_ok read(const routed_request& request);
+
+  /// Completes a request.
+  void reply(client_reply message);
+  /// Once this is true, the state machine must not be called any more, and may lack committed entries.
+  bool is_stopping() const { return actors_->is_stopping; }
+
   replica_id self_;
   router_options options_;
   raft::soft_state soft_state_;
-  std::unique_ptr<request_policy> policy_;
-  replicated_state state_;
+  std::unique_ptr<exactly_once> state_;
+  replicated_state progress_;
   bool is_snapshot_tick_pending_ = false;
   std::deque<routed_request> parked_;
   std::size_t parked_bytes_ = 0;

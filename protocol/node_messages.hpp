@@ -1,11 +1,13 @@
 #pragma once
-// The requests and replies that nodes exchange for their callers. Each start of a node opens a session (Raft
+// What nodes exchange besides the messages of Raft. Each start of a node opens a session (Raft
 // thesis 6.3), and numbers its writes within that.
 
 #include "protocol/added_field.hpp"
 #include "protocol/client_messages.hpp"
 #include "protocol/cluster/bootstrap_messages.hpp"
 #include "protocol/cluster/clock_messages.hpp"
+
+#include <boost/mp11/list.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -60,13 +62,6 @@ struct admin_rejected {
 
 using admin_result = std::variant<admin_rejected, member_removed, comparison_begun>;
 
-/// The reply to a `node_request` that has an operation.
-struct admin_reply {
-  request_id id;
-  admin_result result;
-  TROUPE_CODED_FIELDS("admin_reply", 12, id, result);
-};
-
 // ---- requests and sessions
 
 /// Identifies one start of a node. It is random, and 0 means none.
@@ -94,7 +89,7 @@ struct node_request {
 };
 
 /// Replaces a node's session, unless that is another one than `replaces`. So a delayed request of an earlier
-/// start cannot close the session of a later one. It is answered by `current_session`.
+/// start cannot close the session of a later one.
 struct open_session {
   replica_id node;
   session_id session;
@@ -102,22 +97,20 @@ struct open_session {
   TROUPE_CODED_FIELDS("open_session", 5, node, session, replaces);
 };
 
-/// The session that the receiving node has in the sender's replicated state.
-struct current_session {
+/// From the leader: it has not appended this write. The number 0 stands for the `open_session`.
+struct write_rejected {
   session_id session;
-  TROUPE_CODED_FIELDS("current_session", 6, session);
+  std::uint64_t number = 0;
+  TROUPE_CODED_FIELDS("write_rejected", 20, session, number);
 };
 
-/// A write was committed but not executed, because it was not its turn. The node must send it again.
-struct write_skipped {
-  request_id id;
-  TROUPE_CODED_FIELDS("write_skipped", 7, id);
-};
-
-/// A write was committed but not executed, because a later start of its node has opened another session.
-struct session_closed {
-  request_id id;
-  TROUPE_CODED_FIELDS("session_closed", 8, id);
+/// From any member to the node that has submitted them: it has executed the writes up to this number.
+struct writes_executed {
+  session_id session;
+  std::uint64_t number = 0;
+  /// How long each further write of that session would take it, given its other work.
+  duration cost{0};
+  TROUPE_CODED_FIELDS("writes_executed", 21, session, number, cost);
 };
 
 /// The hash of the sender's state machine, where its log has this `compare_states`.
@@ -147,7 +140,7 @@ struct admit_member {
 /// The sender may have lost responses that it had for the receiver. It will answer later writes.
 struct responses_lost {
   session_id session;
-  std::uint64_t last_number = 0; ///< the highest of the writes that had arrived from that session
+  std::uint64_t last_number = 0; ///< the highest of the writes of that session that it has rejected
   TROUPE_CODED_FIELDS("responses_lost", 14, session, last_number);
 };
 
@@ -158,22 +151,25 @@ struct read_index_request {
   session_id session;
   std::uint64_t number = 0; ///< unique within the session
   term_number term;         ///< see `raft::forwarded_read`
-  TROUPE_CODED_FIELDS("read_index_request", 15, session, number, term);
+  bool needs_time = false;  ///< one of the reads gets the log time
+  TROUPE_CODED_FIELDS("read_index_request", 15, session, number, term, needs_time);
 };
 
 struct read_index_response {
   session_id session;
   std::uint64_t number = 0;
   std::optional<log_index> index; ///< absent if the sender does not lead, or is busy
-  TROUPE_CODED_FIELDS("read_index_response", 16, session, number, index);
+  wall_time min_time = {};        ///< the reads should also wait for an entry that is at least so recent
+  TROUPE_CODED_FIELDS("read_index_response", 16, session, number, index, min_time);
 };
 
 /// What each member tells all others, several times a second.
 struct member_report {
   log_index applied;
   log_index stored;
-  bool is_fit = false; ///< to become the leader
-  TROUPE_CODED_FIELDS("member_report", 17, applied, stored, is_fit);
+  bool is_fit = false;  ///< to become the leader
+  bool is_full = false; ///< its log can take no further entry
+  TROUPE_CODED_FIELDS("member_report", 17, applied, stored, is_fit, is_full);
 };
 
 // ---- leadership transfers
@@ -195,10 +191,11 @@ struct transfer_declined {
   TROUPE_CODED_FIELDS("transfer_declined", 19, number, term, reason, is_permanent);
 };
 
-using node_message =
-    std::variant<client_ok, node_request, client_redirect, client_fail, open_session, current_session,
-                 write_skipped, session_closed, state_hash, entries_lost, admin_reply, responses_lost,
-                 read_index_request, read_index_response, member_report, cluster::clock_request,
-                 cluster::clock_response, transfer_request, transfer_declined>;
+/// What the routers of the nodes send to each other, and likewise their supervisors.
+using router_message = std::variant<node_request, open_session, write_rejected, writes_executed,
+                                    responses_lost, read_index_request, read_index_response>;
+using supervisor_message = std::variant<member_report, cluster::clock_request, cluster::clock_response,
+                                        state_hash, entries_lost, transfer_request, transfer_declined>;
+using node_message = boost::mp11::mp_append<router_message, supervisor_message>;
 
 } // namespace troupe

@@ -65,15 +65,17 @@ class small_state_machine : public state_machine {
     explicit reader(std::unique_ptr<state_machine> fresh)
         : owner(std::move(fresh)), machine(dynamic_cast<Machine&>(*owner)) {}
     std::optional<std::string> read(std::string_view chunk, bool is_last) override {
-      in.feed(chunk, is_last);
+      data.append(chunk);
       if (!is_last)
         return std::nullopt;
+      snapshot_parser in;
+      in.borrow(data.view(), true);
       machine.load(in);
       if (!in.is_at_end())
         in.fail("trailing data");
       return in.error();
     }
-    snapshot_parser in;
+    snapshot_buffer data;
     std::unique_ptr<state_machine> owner;
     Machine& machine;
   };

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <cstdlib>
+#include <tuple>
 #include <utility>
 
 namespace troupe {
@@ -22,6 +24,21 @@ void write_number(std::string& out, std::uint64_t value) {
 void write_text(std::string& out, std::string_view text) {
   write_number(out, text.size());
   out += text;
+}
+
+void snapshot_buffer::deleter::operator()(char* bytes) const { std::free(bytes); }
+
+void snapshot_buffer::append(std::string_view chunk) {
+  if (const auto needed = size_ + chunk.size(); needed > capacity_) {
+    const auto capacity = needed + needed / 8;
+    auto* const grown = static_cast<char*>(std::realloc(bytes_.get(), capacity));
+    if (!grown)
+      throw std::bad_alloc();
+    std::ignore = bytes_.release();
+    bytes_.reset(grown);
+    capacity_ = capacity;
+  }
+  size_ += chunk.copy(bytes_.get() + size_, chunk.size());
 }
 
 void snapshot_parser::feed(std::string_view chunk, bool is_last) {

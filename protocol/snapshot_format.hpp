@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -100,6 +101,22 @@ class snapshot_parser {
   bool needs_more_ = false; ///< the input so far is exhausted
   std::uint64_t missing_bytes_ = 0;
   const char* error_ = nullptr;
+};
+
+/// Collects a whole snapshot. A `std::string` would exist twice while it grows, but `realloc` moves the
+/// pages.
+class snapshot_buffer {
+ public:
+  /// @throws std::bad_alloc
+  void append(std::string_view chunk);
+  std::string_view view() const { return {bytes_.get(), size_}; }
+
+ private:
+  struct deleter {
+    void operator()(char* bytes) const;
+  };
+  std::unique_ptr<char, deleter> bytes_;
+  std::size_t size_ = 0, capacity_ = 0;
 };
 
 } // namespace troupe

@@ -4,24 +4,12 @@
 
 namespace troupe {
 
-namespace {
-
-constexpr std::size_t whole_snapshot_chunk_bytes = 64 << 10;
-
-} // namespace
-
 std::uint64_t checksum(snapshot_writer& snapshot) {
-  return checksum(snapshot, [] { return true; }).value();
-}
-
-std::optional<std::uint64_t> checksum(snapshot_writer& snapshot, const std::function<bool()>& may_continue) {
   stable_hasher hasher;
   std::string chunk;
   for (bool is_complete = false; !is_complete;) {
-    if (!may_continue())
-      return std::nullopt;
     chunk.clear();
-    is_complete = snapshot.write_chunk(chunk, whole_snapshot_chunk_bytes);
+    is_complete = snapshot.write_chunk(chunk, checksum_chunk_bytes);
     hasher.add(chunk);
   }
   return hasher.value();
@@ -30,7 +18,7 @@ std::optional<std::uint64_t> checksum(snapshot_writer& snapshot, const std::func
 std::string serialize(snapshottable& state) {
   std::string data;
   const auto snapshot = state.take_snapshot();
-  while (!snapshot->write_chunk(data, whole_snapshot_chunk_bytes)) {
+  while (!snapshot->write_chunk(data, checksum_chunk_bytes)) {
   }
   return data;
 }

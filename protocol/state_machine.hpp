@@ -69,7 +69,8 @@ class state_machine : public snapshottable {
   virtual std::string apply(const command& cmd, const apply_context& ctx) = 0;
 
   /// Executes a read-only command against the applied state.
-  /// @param now  current log time, used for TTLs; 0: the time of the last entry
+  /// @param now  the log time. In a node, it is at most half a second before the read was submitted, and no
+  ///   later `apply` gets an earlier one
   virtual std::string read(const command& cmd, wall_time now) = 0;
 
   /// Tells a state machine that a snapshot has replaced its state, at a start or because its replica had
@@ -85,10 +86,10 @@ class state_machine : public snapshottable {
   }
 };
 
+/// The size of the chunks that `checksum` passes to `stable_hasher::add`.
+inline constexpr std::size_t checksum_chunk_bytes = 64 << 10;
 /// Hashes a snapshot. Equal for equal states, on every platform. Linear in the size of the state.
 std::uint64_t checksum(snapshot_writer& snapshot);
-/// The same, but returns nullopt as soon as `may_continue` returns false between two chunks.
-std::optional<std::uint64_t> checksum(snapshot_writer& snapshot, const std::function<bool()>& may_continue);
 inline std::uint64_t checksum(snapshottable& state) { return checksum(*state.take_snapshot()); }
 
 /// Serializes the whole state in one step.

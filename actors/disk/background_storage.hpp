@@ -37,6 +37,8 @@ class background_storage : public actors::storage {
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
   actors::storage_space space() override { return log_.space(); }
   bool is_stalled() override { return log_.is_stalled(); }
+  actors::room_level room() override { return log_.room(); }
+  void keep_snapshot_room(bool is_kept) override { log_.keep_snapshot_room(is_kept); }
   void keep_catch_up_room(bool is_kept) override { log_.keep_catch_up_room(is_kept); }
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().

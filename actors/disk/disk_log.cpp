@@ -170,6 +170,7 @@ void append_batch(batch& to, batch later) {
     add_received_part(to, std::move(part));
   to.unchanged_up_to = std::min(to.unchanged_up_to, later.unchanged_up_to);
   to.may_use_catch_up_room |= later.may_use_catch_up_room;
+  to.has_data |= later.has_data;
 }
 
 /// Overwrites the hard states and commit indexes that a later batch has overtaken, because neither may
@@ -202,6 +203,7 @@ void keep_entries_after(batch& pending, log_index base, log_index stored_end) {
   const auto records = std::exchange(pending.records, {});
   pending.records.reserve(kept.empty() ? 0 : records.size() - kept.back().offset + 2 * batch_record_bytes);
   pending.entries.clear();
+  pending.has_data &= !kept.empty();
   pending.last_entry = kept.empty() ? log_index{} : pending.end.index;
   if (pending.unchanged_up_to < stored_end)
     write_record(truncate_record{pending.unchanged_up_to}, pending.records);
@@ -250,6 +252,7 @@ void disk_log::apply(raft::storage_write write) {
   next_batch_.records.reserve(next_batch_.records.size() + record_bytes(write.entries));
   for (const auto& entry : write.entries) {
     terms_.extend(entry->index, entry->term);
+    next_batch_.has_data |= std::holds_alternative<raft::entry_data>(entry->payload);
     const auto offset = next_batch_.records.size();
     write_record(entry_record{entry}, next_batch_.records);
     next_batch_.entries.push_back({entry->index, offset, next_batch_.records.size() - offset});
@@ -384,7 +387,8 @@ void disk_log::append(const batch& pending) {
   const auto batch_bytes = batch_record_bytes + records.size();
   if (offset_ + batch_bytes + batch_record_bytes > segments_.back().file_bytes) {
     files_.sync(segments_.back().name); // only the last segment may have a torn marker
-    begin_segment(segments_.back().number + 1, batch_bytes, bytes_to_keep_free(pending));
+    begin_segment(segments_.back().number + 1, batch_bytes, bytes_to_keep_free(pending),
+                  pending.has_data && pending.commit > stored_base_.index);
   }
   const auto& name = segments_.back().name;
   // Copying a small batch saves a system call. A large one must not be in memory twice.
@@ -493,6 +497,17 @@ actors::storage_space disk_log::space() const {
           outside_log + report.file_bytes, report.end, report.base};
 }
 
+actors::room_level disk_log::room() const {
+  constexpr std::uint64_t few_records_bytes = 512;
+  const auto report = last_report();
+  if (report.is_stalled)
+    return actors::room_level::stalled;
+  if (report.log_bytes < few_records_bytes && files_.free_bytes() < few_records_bytes)
+    return actors::room_level::exhausted;
+  return report.file_bytes - report.log_bytes > report.space_bytes / 2 ? actors::room_level::tight
+                                                                       : actors::room_level::ample;
+}
+
 void disk_log::report_log_space() {
   const std::uint64_t unused_bytes = segments_.back().file_bytes - offset_;
   auto bytes = unused_bytes;
@@ -546,6 +561,23 @@ std::uint64_t disk_log::bytes_to_keep_free(const batch& pending) const {
   return keeps_room ? 2 * options_.segment_bytes : 0;
 }
 
+/// Returns the size of the next segment. It takes of the snapshot's room only what its batch needs, and only
+/// if that may not wait. The size of the snapshot is unknown, but a disk must hold three of them.
+std::size_t disk_log::limit_to_snapshot_room(std::size_t segment_bytes, std::size_t needed_bytes,
+                                             bool may_wait) {
+  const auto free = keeps_snapshot_room_ ? files_.free_bytes() : unlimited_bytes;
+  if (free == unlimited_bytes)
+    return segment_bytes;
+  const std::lock_guard lock(space_mutex_);
+  const auto staged = space_.unfinished_bytes + space_.finished_bytes;
+  space_.space_bytes = free + staged + space_.file_bytes;
+  const auto kept = std::max(space_.space_bytes / 3, staged) - staged;
+  const auto usable = free - std::min(free, kept);
+  if (may_wait && usable < needed_bytes)
+    throw disk_full(files_.path_of("") + ": the remaining space is kept for the next snapshot");
+  return std::clamp<std::uint64_t>(usable, needed_bytes, segment_bytes);
+}
+
 /// Segments shrink as the disk fills, so that the log can use all of it, and a small snapshot still fits.
 std::size_t disk_log::choose_segment_bytes(const std::string& name, std::size_t needed_bytes,
                                            std::uint64_t kept_bytes) {
@@ -560,7 +592,8 @@ std::size_t disk_log::choose_segment_bytes(const std::string& name, std::size_t 
 
 /// The first batch repeats the state that recovery needs once all earlier segments are removed. The segment
 /// has room for `batch_bytes` more, and for their marker.
-void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes, std::uint64_t kept_bytes) {
+void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes, std::uint64_t kept_bytes,
+                             bool may_wait) {
   const auto name = segment_name(number);
   const auto key = files_.random_key();
   std::string first;
@@ -569,8 +602,9 @@ void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes, std:
   write_record(stored_hard_state_, first);
   write_record(commit_record{stored_commit_}, first);
   const auto used_bytes = segment_header_bytes + first.size();
+  const auto needed_bytes = used_bytes + batch_bytes + batch_record_bytes;
   const auto file_bytes =
-      choose_segment_bytes(name, used_bytes + batch_bytes + batch_record_bytes, kept_bytes);
+      limit_to_snapshot_room(choose_segment_bytes(name, needed_bytes, kept_bytes), needed_bytes, may_wait);
   write_atomically(name, segment_header(number, self_, file_bytes) + first, file_bytes);
   offset_ = used_bytes;
   // The seal only helps to detect the loss of the new segment, and any prefix of it is valid.

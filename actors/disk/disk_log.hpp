@@ -39,6 +39,7 @@ struct batch {
   log_index unchanged_up_to{UINT64_MAX}; ///< `records` neither add nor remove an entry up to this index
   bool is_retry = false;                 ///< it did not fit before
   bool may_use_catch_up_room = false;    ///< it has, or has had, a snapshot
+  bool has_data = false;                 ///< it has an entry that is neither a no-op nor a configuration
 };
 
 /// The log of one replica. It has three sides, each of which may run on its own thread: `apply` and
@@ -100,10 +101,15 @@ class disk_log {
 
   // ---- space
 
-  /// The space that is left for the log. This function and the next two may be called on any thread.
+  /// The space that is left for the log. The functions of this group may be called on any thread.
   actors::storage_space space() const;
   /// Whether the last batch has not fitted on the disk.
   bool is_stalled() const { return last_report().is_stalled; }
+  /// It asks the file system only if the active segment is used up, so a volume that hangs does not block it.
+  actors::room_level room() const;
+  /// While this is set, entries with data stall when only a third of the log's space is free. That is left to
+  /// the snapshot that replaces them. No-ops still fit, so a new leader can commit what precedes them.
+  void keep_snapshot_room(bool is_kept) { keeps_snapshot_room_ = is_kept; }
   /// While this is set, entries stall two segments before the disk is full. That leaves room for a small
   /// snapshot that replaces the log. On a disk without any space, the replica could never catch up.
   void keep_catch_up_room(bool is_kept) { keeps_catch_up_room_ = is_kept; }
@@ -129,9 +135,11 @@ class disk_log {
   void append(const batch& pending);
   void clear_torn_tail();
   std::uint64_t bytes_to_keep_free(const batch& pending) const;
+  std::size_t limit_to_snapshot_room(std::size_t segment_bytes, std::size_t needed_bytes, bool may_wait);
   std::size_t choose_segment_bytes(const std::string& name, std::size_t needed_bytes,
                                    std::uint64_t kept_bytes);
-  void begin_segment(std::uint64_t number, std::size_t batch_bytes, std::uint64_t kept_bytes = 0);
+  void begin_segment(std::uint64_t number, std::size_t batch_bytes, std::uint64_t kept_bytes = 0,
+                     bool may_wait = false);
   void mark_durable();
   void write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes = 0);
   void remove_snapshot(position last);
@@ -150,7 +158,7 @@ class disk_log {
   raft::term_index terms_; ///< its base is the newest snapshot
   log_index taken_commit_; ///< the highest commit index in any batch taken so far
 
-  std::atomic<bool> keeps_catch_up_room_ = false;
+  std::atomic<bool> keeps_catch_up_room_ = false, keeps_snapshot_room_ = false;
 
   // The state on disk.
   struct segment {
@@ -189,6 +197,8 @@ class disk_log {
   /// What the writing threads tell `space`.
   struct space_report {
     bool is_stalled = false;
+    std::uint64_t space_bytes =
+        unlimited_bytes;          ///< for the log and its snapshots, when the active segment began
     std::uint64_t log_bytes = 0;  ///< compacted segments, and the unused part of the active one
     std::uint64_t file_bytes = 0; ///< all segments, and the snapshot
     log_index base;               ///< of the newest snapshot whose compacted segments have been removed

@@ -28,6 +28,18 @@ struct storage_space {
   log_index snapshot = {};
 };
 
+/// How far the log can still grow.
+enum class room_level {
+  ample,
+  tight,     ///< less than half of its space is free, so it should be compacted early
+  exhausted, ///< not even an empty entry would fit
+  stalled    ///< writes wait for space
+};
+constexpr std::string_view to_string(room_level level) {
+  constexpr std::string_view names[] = {"ample", "tight", "exhausted", "stalled"};
+  return names[static_cast<std::size_t>(level)];
+}
+
 /// A replica keeps no room for catching up once it has found no leader this often, in checks of a second. The
 /// others may need it after all.
 inline constexpr int max_checks_without_leader = 5;
@@ -55,6 +67,10 @@ class storage {
   virtual storage_space space() { return {}; }
   /// Whether writes wait because the disk is full. Returns at once, even if the volume hangs.
   virtual bool is_stalled() { return false; }
+  /// See `disk_log::room`.
+  virtual room_level room() { return room_level::ample; }
+  /// See `disk_log::keep_snapshot_room`.
+  virtual void keep_snapshot_room(bool /*is_kept*/) {}
   /// See `disk_log::keep_catch_up_room`.
   virtual void keep_catch_up_room(bool /*is_kept*/) {}
 };

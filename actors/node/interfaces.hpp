@@ -1,87 +1,127 @@
 #pragma once
-// What the actors of a `troupe::node` accept besides the messages of actors/interfaces.hpp. The owner is the
-// `node_runtime`.
+// The typed interfaces of the actors that only a `troupe::node` has: who sends each message, and what answers
+// it. actors/interfaces.hpp has the parts that they share with a replica. The owner is the `node_runtime`.
 
 #include "actors/interfaces.hpp"
 #include "actors/node/messages.hpp"
-#include "actors/runtime/instrumented.hpp"
 
-TROUPE_MESSAGE_TYPES(troupe_node_actors, 3770, actors::submitted, actors::peer_events, actors::from_node,
-                     actors::to_node, actors::forwarder_tick, actors::members_changed,
-                     actors::snapshot_outcome, actors::health_tick)
+TROUPE_MESSAGE_TYPES(troupe_node_actors, 3770, actors::peer_connected, actors::peer_events, actors::from_node,
+                     actors::to_node, actors::join_response, actors::submitted, actors::from_router,
+                     actors::node_conditions, actors::execution_report, actors::current_session,
+                     actors::reads_finished, actors::router_tick, admit_member, actors::apply_entries,
+                     actors::local_reads, actors::next_turn, actors::applier_tick, actors::progress_tick,
+                     actors::admin_calls, actors::admin_executed, actors::admin_failed,
+                     actors::from_supervisor, actors::members_changed, actors::snapshot_outcome,
+                     actors::connections_changed, actors::join_request, actors::node_removed,
+                     actors::settle_time, actors::begin_shutdown, actors::health_tick, state_hash)
 
 namespace troupe::actors {
 
-// ---- the network actor
+/// Translates between the frames on the connections and the messages of the other actors.
+using node_network_actor =
+    composed<peer_network_interface,
+             actor_interface<
+                 // From the transport. Passed on to the raft actor, and `peer_connected` to the router and
+                 // the supervisor.
+                 peer_events,
+                 // From the transport. Passed on as `from_router` and `from_supervisor`.
+                 from_node,
+                 // From the router or the supervisor. The messages arrive, or a `peer_connected` follows.
+                 to_node,
+                 // From the supervisor. No answer.
+                 join_response,
+                 // From the supervisor. Decides whom to dial, and whom to turn away.
+                 members_changed>>;
 
-using request_forwarder = actor_interface<
-    // From the owner. Each write is sent to the leader's router, and each read to this node's. Answered by
-    // `node_port::on_reply`.
-    submitted,
-    // From the transport. Passed on to the raft actor, except for `peer_connected`.
-    peer_events,
-    // From the transport. The requests among them are passed on as `node_requests` or `open_session`.
-    from_node,
-    // From the router. No answer.
-    to_node,
-    // From the network actor's own timer.
-    forwarder_tick>;
+/// Gets this node's requests into the log or to their read index, and as the leader those of all nodes.
+using node_router_actor =
+    composed<router_interface, read_index_listener,
+             actor_interface<
+                 // From the owner. The applier answers each caller, unless the router gives the request up.
+                 submitted,
+                 // From the network actor. Any response is a `to_node`.
+                 from_router,
+                 // From the network actor. The router repeats what may be lost.
+                 peer_connected,
+                 // From the applier. Each node is sent its part.
+                 execution_report,
+                 // From the applier. The router then opens its session, uses it, or stops the node.
+                 current_session,
+                 // From the applier, for several reads at once. No answer.
+                 reads_finished,
+                 // From the supervisor, five times a second and after a change. No answer.
+                 node_conditions,
+                 // From the supervisor of a leader. No answer; success shows as `members_changed`.
+                 admit_member,
+                 // From the router's own timer.
+                 router_tick>>;
 
-using state_listener = actor_interface<
-    // From the router. No answer.
-    members_changed,
-    // From the router. No answer.
-    snapshot_outcome,
-    // From the network actor's own timer. Leads to a `progress_request` and a `progress_tick`.
-    health_tick>;
+/// Owns the replicated state, and runs on the state machine's thread.
+using applier_actor =
+    composed<snapshot_listener,
+             actor_interface<
+                 // From the router, for each `committed`. The callers are answered, and the raft actor gets
+                 // its credit.
+                 apply_entries,
+                 // From the router, which has it from the raft actor. Answered like `apply_entries`.
+                 install_snapshot,
+                 // From the router. The callers are answered, and the router gets `reads_finished`.
+                 local_reads,
+                 // From the applier itself.
+                 next_turn,
+                 // From the applier's own timer.
+                 applier_tick,
+                 // From the supervisor. Leads to a step of the `applier_gauge`.
+                 progress_tick>>;
 
-/// Connects the node to its peers and its application.
-using node_network_actor = composed<peer_network_interface, reply_sender, request_forwarder, state_listener,
-                                    raft_observer, startable>;
+/// Watches the node's health and time, changes its members and its leader, and keeps its status.
+using supervisor_actor =
+    composed<raft_observer, startable,
+             actor_interface<
+                 // From the owner. The supervisor answers each caller.
+                 admin_calls,
+                 // From the applier. No answer.
+                 admin_executed,
+                 // From the router. No answer.
+                 admin_failed,
+                 // From the applier. Sent on to the node that has called `compare_states`.
+                 state_hash,
+                 // From the network actor. Any response is a `to_node`.
+                 from_supervisor,
+                 // From the network actor. The supervisor repeats what may be lost.
+                 peer_connected,
+                 // From the applier, also when a term begins. A leader then tells Raft the `desired_members`.
+                 members_changed,
+                 // From the applier. No answer.
+                 snapshot_outcome,
+                 // From the transport. No answer.
+                 connections_changed,
+                 // From the transport. Answered by `join_response`.
+                 join_request,
+                 // From the transport. The node stops.
+                 node_removed,
+                 // From the router. Answered by `node_conditions` once the time is settled.
+                 settle_time,
+                 // From the owner. The peers learn that this node is not fit to lead.
+                 begin_shutdown,
+                 // From the supervisor's own timer. Leads to a `log_room_request`, a `progress_request` and a
+                 // `progress_tick`.
+                 health_tick>>;
 
-// ---- the router's policy
-
-struct node_policy_message final : policy_message {
-  using variant = std::variant<
-      // From the network actor. Each is answered by `send_reply` or by `to_node`.
-      node_requests,
-      // From the network actor. Answered by `to_node`, unless this replica cannot commit it.
-      open_session,
-      // From the owner of a leader. No answer; success shows as `members_changed`.
-      admit_member,
-      // From the network actor. Each is answered by `send_reply`, in order.
-      local_reads,
-      // From the router's own timer.
-      read_tick,
-      // From the router's own timer.
-      backup_tick,
-      // From the network actor. Leads to a step of the `router_gauge`, and to a `raft::apply_progress`.
-      progress_tick>;
-
-  explicit node_policy_message(variant message) : content(std::move(message)) {}
-  trace::member_printer pack(trace::packer& out) const override;
-
-  variant content;
-};
-
-/// Addresses a message to the `node_policy` of a router.
-inline for_policy to_policy(node_policy_message::variant message) {
-  return {std::make_shared<node_policy_message>(std::move(message))};
-}
-
-// ---- handles
-
-/// The progress of the router, for the network actor. A message could not tell that, because the router does
-/// not know in advance which call of the state machine will be slow.
-struct alignas(64) router_gauge {
+/// The progress of the applier. A message could not tell that, because the applier does not know in advance
+/// which call of the state machine will be slow.
+struct alignas(64) applier_gauge {
   std::atomic<std::uint64_t> applied = 0;
   std::atomic<std::uint64_t> snapshot = 0; ///< the index of the last one
-  std::atomic<std::uint64_t> steps = 0;    ///< counts its messages, entries and reads
+  std::atomic<std::uint64_t> steps = 0;    ///< counts its ticks, entries, reads and parts
 };
 
-struct node_handles : router_handles {
+struct node_handles : consensus_handles {
   node_network_actor network;
-  mutable router_gauge gauge;
+  node_router_actor router;
+  applier_actor applier;
+  supervisor_actor supervisor;
+  mutable applier_gauge gauge;
 };
 
 } // namespace troupe::actors

@@ -2,51 +2,205 @@
 // The in-process messages that only the actors of a `troupe::node` exchange. interfaces.hpp says who sends
 // each.
 
+#include "actors/messages.hpp"
 #include "actors/node/applier/node_members.hpp"
-#include "actors/node/router/forwarder.hpp"
-#include "actors/node/router/read_tracker.hpp"
+#include "actors/node/network/connection_table.hpp"
+#include "actors/node/submission.hpp"
 #include "protocol/raft/step.hpp"
 
 namespace troupe::actors {
 
-// ---- to network
+// ---- to the network actor
 
-/// The commands that the application has passed to `submit`.
-struct submitted {
-  std::vector<submission> list;
-  TROUPE_FIELDS("submitted", list);
-};
-
-/// A connection to a peer has been established. Its predecessor may have lost messages.
+/// A connection to a peer works, for the first time or again. Earlier messages to it may be lost.
 struct peer_connected {
   replica_id peer;
+  TROUPE_FIELDS("peer_connected", peer);
 };
 
 /// What has happened on the connections to the peers, in order.
 struct peer_events {
   using event = std::variant<raft::received, raft::connection_closed, raft::link_progress, peer_connected>;
   std::vector<event> list;
-  /// The events are not traced, because the trace records what the raft actor gets.
+  /// The events are not traced, because the trace records what the other actors get.
   TROUPE_FIELDS("peer_events");
 };
 
-/// Requests for this node's router, and answers for its forwarder.
+/// What a peer has sent to this node's router and supervisor.
 struct from_node {
   replica_id from;
   std::vector<node_message> messages;
   TROUPE_FIELDS("from_node", from, messages);
 };
 
-/// An answer of the router about a session, a skipped write or an administration. Others are `send_reply`.
+/// Messages for a peer, or for all if `to` is `no_replica`.
 struct to_node {
   replica_id to;
-  node_message message;
-  TROUPE_FIELDS("to_node", to, message);
+  std::vector<node_message> messages;
+  TROUPE_FIELDS("to_node", to, messages);
 };
 
-/// The members, as of the last entry that the router has applied.
+/// The answer to a `join_request`.
+struct join_response {
+  endpoint to;
+  frames::bootstrap_reply reply;
+  TROUPE_FIELDS("join_response");
+};
+
+// ---- to the router
+
+/// The calls that the application has made.
+struct submitted {
+  std::vector<submission> list;
+  TROUPE_FIELDS("submitted", list);
+};
+
+struct from_router {
+  replica_id from;
+  std::vector<router_message> messages;
+  TROUPE_FIELDS("from_router", from, messages);
+};
+
+/// What the router must know of the node's health.
+struct node_conditions {
+  log_index commit = {};
+  wall_time last_timestamp = {};
+  bool is_time_settled = false; ///< the log time will not jump any more
+  bool can_commit = true;       ///< a majority has room on its disks, and no commit is overdue
+  bool is_disk_full = false;
+  std::string conflict = {};              ///< why no request may begin; see `admission::describe_conflict`
+  std::vector<replica_id> reachable = {}; ///< see `admission::reachable_members`
+  std::vector<replica_id> voters =
+      {};                 ///< those that have reported within a second, and this node if it votes
+  std::size_t quorum = 1; ///< how many of those make a majority together with the silent ones
+  TROUPE_FIELDS("node_conditions", is_time_settled, can_commit, is_disk_full);
+};
+
+struct origin_progress {
+  replica_id origin;
+  writes_executed executed;
+  TROUPE_FIELDS("origin_progress", origin, executed);
+};
+
+/// What the applier has done with the writes of all nodes. It does not report each: see `execution_reporter`.
+struct execution_report {
+  std::vector<origin_progress> list;
+  std::vector<std::uint64_t> skipped; ///< the numbers of this node's writes that came out of turn
+  TROUPE_FIELDS("execution_report", list, skipped);
+};
+
+/// This node's session in the replicated state.
+struct current_session {
+  session_id session;
+  bool is_answer = false; ///< to this start's `open_session`, whose entry it has applied or may have missed
+  TROUPE_FIELDS("current_session", session, is_answer);
+};
+
+/// The applier has finished so many further reads.
+struct reads_finished {
+  bool are_stale = false;
+  std::size_t count = 0;
+  TROUPE_FIELDS("reads_finished", are_stale, count);
+};
+
+/// A deadline of a request may have passed.
+struct router_tick {
+  instant deadline; ///< on the node's clock
+  TROUPE_FIELDS("router_tick");
+};
+
+// ---- to the applier
+
+/// A write of this node that has got its number.
+struct awaited_write {
+  std::uint64_t number = 0;
+  request_ticket ticket = 0;
+  caller_ptr caller; ///< null for an administrative operation
+};
+
+/// Committed entries, and this node's writes that have been numbered since the last such message.
+struct apply_entries {
+  std::vector<raft::entry_ptr> entries;
+  std::vector<awaited_write> awaited;
+  bool returns_credit = false; ///< as in `committed`
+  /// The entries are not traced, because the `committed` that causes this message has them.
+  TROUPE_FIELDS("apply_entries");
+};
+
+/// A read that may be executed once the log has been applied up to `index`. Until `patient_until`, it also
+/// waits for a better state: one that has `wanted_index`, and an entry from `min_time` or later.
+struct indexed_read {
+  submission request;
+  log_index index = {};
+  log_index wanted_index = {};
+  wall_time min_time = {};
+  instant patient_until = {};
+  TROUPE_FIELDS("indexed_read", request, index);
+};
+
+struct local_reads {
+  bool are_stale = false;
+  std::vector<indexed_read> list;
+  TROUPE_FIELDS("local_reads", are_stale, list);
+};
+
+/// The kinds of the applier's work.
+enum class work_kind { read, entry, load, snapshot, backup, hash };
+constexpr std::string_view to_string(work_kind kind) {
+  constexpr std::string_view names[] = {"read", "entry", "load", "snapshot", "backup", "hash"};
+  return names[static_cast<std::size_t>(kind)];
+}
+
+/// Go on with this work, now that the messages that had arrived meanwhile have been handled.
+struct next_turn {
+  work_kind work = work_kind::entry;
+  TROUPE_FIELDS("next_turn", work);
+};
+
+/// A read or a backup that had to wait may be ready.
+struct applier_tick {
+  instant deadline; ///< on the node's clock
+  TROUPE_FIELDS("applier_tick");
+};
+
+/// Show that the state machine is alive, and compact the log if it lacks room.
+struct progress_tick {
+  room_level room = room_level::ample;
+  TROUPE_FIELDS("progress_tick");
+};
+
+// ---- to the supervisor
+
+/// Calls of `remove_member`, `compare_states` and `transfer_leadership`.
+struct admin_calls {
+  std::vector<submission> list;
+  TROUPE_FIELDS("admin_calls");
+};
+
+/// An administrative operation of this node has been executed.
+struct admin_executed {
+  request_ticket ticket = 0;
+  admin_result result;
+  TROUPE_FIELDS("admin_executed", result);
+};
+
+/// The router has given up an administrative operation.
+struct admin_failed {
+  request_ticket ticket = 0;
+  reply result;
+  TROUPE_FIELDS("admin_failed");
+};
+
+struct from_supervisor {
+  replica_id from;
+  supervisor_message message;
+  TROUPE_FIELDS("from_supervisor", from, message);
+};
+
+/// The members, as of the last entry that the applier has applied.
 struct members_changed {
   node_members table;
+  term_number term; ///< of that entry
   TROUPE_FIELDS("members_changed", table);
 };
 
@@ -57,46 +211,36 @@ struct snapshot_outcome {
   TROUPE_FIELDS("snapshot_outcome", problem);
 };
 
-/// A deadline of a request may have passed.
-struct forwarder_tick {
-  instant deadline; ///< on the node's clock
-  TROUPE_FIELDS("forwarder_tick");
+struct connections_changed {
+  connection_table table;
+  TROUPE_FIELDS("connections_changed");
+};
+
+/// An empty directory asks to become a member.
+struct join_request {
+  endpoint from;
+  cluster::bootstrap_request request;
+  TROUPE_FIELDS("join_request");
+};
+
+/// A member has refused this node, because it has left the cluster.
+struct node_removed {
+  TROUPE_FIELDS("node_removed");
+};
+
+/// Requests wait at this leader until the log time is settled.
+struct settle_time {
+  TROUPE_FIELDS("settle_time");
+};
+
+/// The node is about to be destroyed.
+struct begin_shutdown {
+  TROUPE_FIELDS("begin_shutdown");
 };
 
 /// Look at this node's health and clock.
 struct health_tick {
   TROUPE_FIELDS("health_tick");
-};
-
-// ---- to the router's policy
-
-/// A batch of writes from the forwarder of any node.
-struct node_requests {
-  std::vector<node_request> list;
-  /// A trace shows it as `client_requests`, which has the same fields, so that every tool can read it.
-  TROUPE_FIELDS("client_requests", list);
-};
-
-/// Reads of this node that have their read index. That is 0 for those that may be stale.
-struct local_reads {
-  std::vector<indexed_read> list;
-  /// A trace shows it as `client_requests` too.
-  TROUPE_FIELDS("client_requests", list);
-};
-
-/// Execute the next reads.
-struct read_tick {
-  TROUPE_FIELDS("read_tick");
-};
-
-/// Serialize the next part of the backup.
-struct backup_tick {
-  TROUPE_FIELDS("backup_tick");
-};
-
-/// Show that the state machine is alive.
-struct progress_tick {
-  TROUPE_FIELDS("progress_tick");
 };
 
 } // namespace troupe::actors

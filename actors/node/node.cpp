@@ -6,8 +6,6 @@
 
 namespace troupe {
 
-using actors::caller;
-
 namespace {
 
 /// More than any name has.
@@ -40,52 +38,30 @@ node::node(node_options options) {
 node::~node() { process_->shut_down(); }
 
 void node::submit(command cmd, std::function<void(reply)> on_reply) {
-  process_->submit(std::move(cmd), {.on_reply = std::move(on_reply)});
+  process_->submit(std::move(cmd), std::move(on_reply));
 }
 
-std::future<reply> node::submit(command cmd) {
-  caller from;
-  auto future = from.promise.emplace().get_future();
-  process_->submit(std::move(cmd), std::move(from));
-  return future;
-}
+std::future<reply> node::submit(command cmd) { return process_->submit(std::move(cmd)); }
 
 std::future<reply> node::remove_member(std::string_view name) {
-  caller from;
-  auto future = from.promise.emplace().get_future();
-  process_->submit(
-      actors::submission{.admin = troupe::remove_member{std::string(name.substr(0, max_name_bytes))}},
-      std::move(from));
-  return future;
+  return process_->submit(
+      actors::submission{.admin = troupe::remove_member{std::string(name.substr(0, max_name_bytes))}});
 }
 
-std::future<state_comparison> node::compare_states() {
-  caller from;
-  auto future = from.comparison.emplace().get_future();
-  process_->submit(actors::submission{.admin = troupe::compare_states{}}, std::move(from));
-  return future;
-}
+std::future<state_comparison> node::compare_states() { return process_->compare_states(); }
 
 std::future<reply> node::transfer_leadership(std::string_view to) {
-  caller from;
-  auto future = from.promise.emplace().get_future();
-  process_->submit(actors::submission{.transferee = std::string(to.substr(0, max_name_bytes))},
-                   std::move(from));
-  return future;
+  return process_->submit(actors::submission{.transferee = std::string(to.substr(0, max_name_bytes))});
 }
 
 std::future<reply> node::with_state(state_function function, freshness wanted) {
-  const auto promise = std::make_shared<std::promise<reply>>();
-  auto future = promise->get_future();
-  const auto task = std::make_shared<actors::state_task>();
-  task->wanted = wanted;
-  task->function = std::move(function);
-  task->on_done = [promise](reply result) { promise->set_value(std::move(result)); };
-  if (task->function)
-    process_->submit(actors::submission{.is_read = true, .task = task}, {.task = task});
-  else
-    task->on_done({outcome::no_effect, "the function is empty"});
-  return future;
+  if (!function) {
+    std::promise<reply> refusal;
+    refusal.set_value({outcome::no_effect, "the function is empty"});
+    return refusal.get_future();
+  }
+  auto task = std::make_shared<actors::state_task>(actors::state_task{wanted, std::move(function)});
+  return process_->submit(actors::submission{.is_read = true, .task = std::move(task)});
 }
 
 std::future<reply> node::backup(const std::filesystem::path& file) { return process_->backup(file); }
@@ -100,7 +76,7 @@ node_status node::status() const { return process_->status(); }
 
 std::function<void(command, std::function<void(reply)>)> node::submitter() const {
   return [target = process_](command cmd, std::function<void(reply)> on_reply) {
-    target->submit(std::move(cmd), {.on_reply = std::move(on_reply)});
+    target->submit(std::move(cmd), std::move(on_reply));
   };
 }
 

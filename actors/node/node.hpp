@@ -51,7 +51,7 @@ struct node_options {
   /// interfaces if that address has a host name. `[::]:PORT` serves both IPv4 and IPv6.
   std::string listen{};
 
-  /// After this long, a request is answered with `unknown` or `no_effect`.
+  /// After this long at the latest, a request is answered with `unknown` or `no_effect`.
   std::chrono::milliseconds timeout{10'000};
   /// Further requests are refused while the unanswered ones take this much memory. While the replies that
   /// wait for their callbacks take more, no further request is begun.
@@ -129,7 +129,8 @@ class node {
 
   /// Executes a command, whether or not this node leads. Does not block.
   ///
-  /// A write is executed at most once, and the writes of this node in the order of their submission. A read
+  /// A write is executed at most once, and the writes of this node in the order of their submission. It is
+  /// answered when this node has executed it. If the cluster cannot do that in time, it is refused. A read
   /// is executed on this node, and is linearizable. It may miss a write that has not been answered yet, and
   /// may see one that is submitted later. A command and a reply may each have up to 32 MiB.
   ///
@@ -146,7 +147,7 @@ class node {
   /// `unknown`, leave the member running until it stops by itself.
   std::future<reply> remove_member(std::string_view name);
   /// Makes every member hash its state machine at the same index of the log. Does not block. It finds a state
-  /// machine that is not deterministic. Each member executes no command while it hashes, and the result waits
+  /// machine that is not deterministic. The members keep serving while they hash, and the result waits
   /// for up to `timeout` for those that have not answered.
   std::future<state_comparison> compare_states();
 

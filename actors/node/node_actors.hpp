@@ -1,33 +1,40 @@
 #pragma once
 #include "actors/actor_group.hpp"
-#include "actors/node/node_network.hpp"
-#include "actors/node/node_policy.hpp"
+#include "actors/node/applier.hpp"
+#include "actors/node/network.hpp"
+#include "actors/node/supervisor.hpp"
 
 namespace troupe::actors {
 
 /// What the actors of a node are made of. The references must outlive the actors.
 struct node_actors_setup {
   spawner raft_thread;
-  spawner router_thread; ///< no other actor runs code of the state machine
-  node_policy::settings own;
+  spawner applier_thread; ///< no other actor runs code of the state machine
+  node_view node;
   std::unique_ptr<node_state> state; ///< in its initial state, with the founders
-  node_port& port;
+  peer_connections& peers;
+  founding& directory;
   storage& disk;
+  node_observer& application;
+  std::function<bool()> has_room_for_replies;
   actors::host host;
   raft::options raft;
-  router_options router;
+  snapshot_options snapshots;
+  duration max_call_time;
+  // For simulators.
   step_observer after_step;
+  std::function<void(state_call)> after_call;
+  node_network::send_observer on_sending;
 };
 
-/// The four actors of a node. If one ends before `stop`, all do, and `host.fatal` is called.
+/// The six actors of a node. If one ends before `stop`, `host.fatal` is called, and the owner must call
+/// `stop`.
 class node_actors : public actor_group {
  public:
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
   explicit node_actors(node_actors_setup setup) : node_actors(setup, std::make_shared<node_handles>()) {}
 
-  /// These two pass what the connections have received to the network actor.
-  void receive(peer_events events) { send_from_transport(handles_->network, std::move(events)); }
-  void receive(from_node messages) { send_from_transport(handles_->network, std::move(messages)); }
+  using actor_group::send_from_transport;
   const node_handles& handles() const { return *handles_; }
 
  private:

@@ -22,6 +22,16 @@ inline node_status without_indexes(node_status status) {
   return status;
 }
 
+/// Returns the last status of a node that stops.
+inline node_status stopped(node_status status, std::string reason) {
+  status.phase = node_phase::stopped;
+  status.leader.clear();
+  for (auto& [name, member] : status.members)
+    member.is_reachable = false;
+  status.problem = std::move(reason);
+  return status;
+}
+
 /// Calls code of the user that does not change the state, and returns why that has failed. An exception must
 /// not stop a node, because the same call would stop the others too.
 std::optional<std::string> failure_of(std::string_view prefix, const auto& call) try {

@@ -9,9 +9,9 @@
 namespace troupe::actors {
 
 /// The actors of a node. `network` faces clients. In a course replica it also faces peers, and there is no
-/// `peer_network`.
-enum class actor_kind : unsigned char { network, peer_network, router, raft, log_store };
-inline constexpr std::size_t actor_kind_count = 5;
+/// `peer_network`. Only a `troupe::node` has the last two.
+enum class actor_kind : unsigned char { network, peer_network, router, raft, log_store, applier, supervisor };
+inline constexpr std::size_t actor_kind_count = 7;
 
 /// The depth of one mailbox. Includes messages that a terminated actor never processed. Aligned to a cache
 /// line, because different threads update the gauges.

@@ -5,5 +5,5 @@ troupe_library(troupe_replicated_state INSTALL
 
 # The course replica's state machine and its reply cache.
 troupe_library(troupe_state INSTALL
-  SOURCES exactly_once.cpp key_value_store.cpp reply_cache.cpp reply_cache_policy.cpp
+  SOURCES exactly_once.cpp key_value_store.cpp reply_cache.cpp
   PUBLIC troupe_replicated_state)

@@ -44,7 +44,7 @@ class wrapped_state : public snapshottable {
     return inner_->make_snapshot_reader_with(make_state_);
   }
 
-  wall_time time_; ///< of the last write that was executed
+  wall_time time_; ///< of the last write that was executed; in a node, of the last entry
 
  private:
   state_machine_factory make_state_;

@@ -84,6 +84,11 @@ std::vector<value> requests_in(const trace_record& record) {
     return {parse(record.content)};
   if (record.type == "request_batch")
     return server_requests(parse(record.content));
+  if (record.type == "from_router") {
+    auto messages = parse(record.content)["messages"].items;
+    std::erase_if(messages, [](const value& message) { return message["type"].text != "node_request"; });
+    return messages;
+  }
   return record.type == "client_requests" ? parse(record.content)["list"].items : std::vector<value>();
 }
 

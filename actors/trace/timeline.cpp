@@ -90,70 +90,6 @@ class retry_matcher {
   std::vector<rejection> rejections_;
 };
 
-/// Finds the record in which a node has sent a request or a response. Only a `send_reply` says so itself.
-class node_sends {
- public:
-  void add(const trace_record& record) {
-    if (record.type == "send_reply")
-      for (const auto& reply : replies_in(record))
-        by_id_[key(record.replica, reply["type"].text, reply)] = &record;
-    else if (record.type == "submitted")
-      for (const auto content = parse(record.content); const auto& request : content["list"].items)
-        if (request["is_read"].text == "true")
-          reads_[record.replica].push_back(&record);
-        else
-          by_id_[key(record.replica, "node_request", request)] = &record;
-    else if (record.type == "role_changed" && record.to == "network")
-      role_changes_[record.replica].push_back(&record);
-    else if (record.type == "read_indexes")
-      indexes_[record.replica].push_back(&record);
-  }
-
-  /// Call in the order of the arrivals. Returns null if the trace does not show it.
-  const trace_record* find(const std::string& from, const value& message, const trace_record& arrival) {
-    const auto& type = message["type"].text;
-    if (type == "read_index_response") {
-      last_response_[arrival.replica] = &arrival;
-      return last_before(indexes_[from], arrival);
-    }
-    // A request waits until its node knows the leader.
-    const auto* const role_change = last_before(role_changes_[from], arrival);
-    if (type == "read_index_request")
-      return last_request_[from] =
-                 later(later(role_change, last_response_[from]), first_new_read(from, arrival));
-    const auto found = by_id_.find(key(from, type, message));
-    return found == by_id_.end()    ? nullptr
-           : type == "node_request" ? later(found->second, role_change)
-                                    : found->second;
-  }
-
- private:
-  using record_list = std::vector<const trace_record*>;
-
-  static std::string key(const std::string& node, std::string_view type, const value& message) {
-    return fmt::format("{} {} {}", node, type, message["id"].print());
-  }
-  static const trace_record* later(const trace_record* a, const trace_record* b) {
-    return !a || (b && b->begin > a->begin) ? b : a;
-  }
-  static const trace_record* last_before(const record_list& list, const trace_record& arrival) {
-    const auto after = std::ranges::upper_bound(list, arrival.begin, {}, &trace_record::begin);
-    return after == list.begin() ? nullptr : *std::prev(after);
-  }
-  /// A node has one request for a read index at a time, which is for all reads since the previous one.
-  const trace_record* first_new_read(const std::string& node, const trace_record& arrival) {
-    const auto* const previous = last_request_[node];
-    const auto found = std::ranges::upper_bound(reads_[node], previous ? previous->begin : INT64_MIN, {},
-                                                &trace_record::begin);
-    return found == reads_[node].end() || (*found)->begin > arrival.begin ? nullptr : *found;
-  }
-
-  std::map<std::string, const trace_record*> by_id_; ///< by node, type and id
-  // These are by node.
-  std::map<std::string, record_list> reads_, role_changes_, indexes_;
-  std::map<std::string, const trace_record*> last_request_, last_response_;
-};
-
 } // namespace
 
 std::string message_key(const std::string& from, const value& message) {
@@ -276,18 +212,20 @@ void timeline::link_processes() {
 void timeline::link_nodes() {
   if (std::ranges::count(records_, "from_node", &trace_record::type) == 0)
     return;
-  node_sends sends;
+  std::map<std::string, std::uint64_t> sends; // the latest, by sender and content
   auto added = records_.begin();
   for (auto& record : records_) {
     if (record.type != "from_node")
       continue;
     for (; added != records_.end() && added->begin <= record.begin + max_alignment_error_ns; ++added)
-      sends.add(*added);
+      if (added->type == "to_node")
+        for (const auto content = parse(added->content); const auto& message : content["messages"].items)
+          sends[message_key(added->replica, message)] = added->id;
     const auto content = parse(record.content);
     for (const auto& message : content["messages"].items)
-      if (const auto* const sending = sends.find(content["from"].text, message, record);
-          sending && record.cause == 0)
-        record.cause = sending->id;
+      if (const auto found = sends.find(message_key(content["from"].text, message));
+          found != sends.end() && record.cause == 0)
+        record.cause = found->second;
   }
 }
 

@@ -196,9 +196,11 @@ void add_show(CLI::App& app, exit_status& status) {
   command->add_option("--replica", options->filter.replicas,
                       "Filter by a member's name, or by a replica's or client's id, such as 0001");
   command
-      ->add_option("--actor", options->filter.actors,
-                   "Filter by actor: network, peer_network, router, raft, log_store or net")
-      ->check(CLI::IsMember({"network", "peer_network", "router", "raft", "log_store", "net"}));
+      ->add_option(
+          "--actor", options->filter.actors,
+          "Filter by actor: network, peer_network, router, raft, log_store, applier, supervisor or net")
+      ->check(CLI::IsMember(
+          {"network", "peer_network", "router", "raft", "log_store", "applier", "supervisor", "net"}));
   command->add_option(
       "--type", options->filter.types,
       "Filter by message type, including wrapped messages, by command name, by decision, or by `output`");

@@ -2,7 +2,6 @@
 // A fixture that runs the router in isolation.
 
 #include "actors/router.hpp"
-#include "actors/state/reply_cache_policy.hpp"
 #include "protocol/request_entry.hpp"
 #include "test/support/actor_fixture.hpp"
 #include "test/support/states.hpp"
@@ -39,7 +38,7 @@ struct router_fixture : actor_fixture {
   explicit router_fixture(router_options options = {}) : actor(spawn_router(options)) {}
   const router& spawn_router(router_options options) {
     spawn<router>(&replica_handles::router, self,
-                  std::make_unique<reply_cache_policy>(make_key_value_store, course_limits), options, host());
+                  std::make_unique<exactly_once>(make_key_value_store, course_limits), options, host());
     return implementation_of<router>(handles().router);
   }
 

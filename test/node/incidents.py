@@ -45,9 +45,9 @@ class Incident:
         self._leader, self._follower, self._other, self.at = leader, follower, other, at
 
     def slow_apply(self):
-        with trouble(self._leader, "apply", 600):
+        with trouble(self.at, "apply", 600):
             self.at.ask("TIME")
-        return f"the state machine of {self._leader.name} has executed it"
+        return f"the state machine of {self.at.name} has executed it"
 
     def slow_read(self):
         with trouble(self.at, "read", 600):

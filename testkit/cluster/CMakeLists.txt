@@ -46,6 +46,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     virtual_log.cpp
     virtual_network.cpp
     chaos/replica_target.cpp
+    chaos/sustained_load.cpp
     chaos/troubled_member.cpp
   PUBLIC troupe_course troupe_history troupe_node_runtime troupe_raft_invariants)
 target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${troupe_version}")

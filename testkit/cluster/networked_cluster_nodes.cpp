@@ -189,7 +189,7 @@ void networked_cluster::reset_connections(replica_id id) {
 void networked_cluster::set_call_times(replica_id id, call_times times) {
   require_nodes("state machines that take time");
   controlled_node(id);
-  for (const auto time : {times.apply, times.read, times.load})
+  for (const auto time : {times.apply, times.read, times.load, times.save_part})
     check_duration("a time", time, {}, max_delay);
   if (std::exchange(machines_[id.value].times, times) == times)
     return;

@@ -43,13 +43,9 @@ networked_cluster::begin_transfer(replica_id at, std::string_view to, call_name 
 
 reply networked_cluster::with_state(replica_id at, state_function function, freshness wanted) {
   check_usage(function != nullptr, "the function is empty");
-  const auto result = std::make_shared<admin_call>();
-  const auto task = std::make_shared<actors::state_task>();
-  task->wanted = wanted;
-  task->function = std::move(function);
-  task->on_done = [result](reply answer) { result->reply = std::move(answer); };
-  auto answer = *await(submit_admin(at, {.is_read = true, .task = task}, "with_state", result)).reply;
-  task->claim(); // a node that is paused must not run the function later
+  const auto task = std::make_shared<actors::state_task>(actors::state_task{wanted, std::move(function)});
+  auto answer = *await(submit_admin(at, {.is_read = true, .task = task}, "with_state")).reply;
+  task->function = [](const state_machine&, log_index) {}; // a node that is paused must not run it later
   return answer;
 }
 

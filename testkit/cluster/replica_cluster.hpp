@@ -54,12 +54,10 @@ class replica_cluster : public virtual_cluster {
 
   // ---- inspection, between steps. These throw unless the replica is running.
 
-  /// Returns the replica's router.
-  const actors::router& router(replica_id id, call_name call = "router") const {
-    return running_node(id, call).inspect<actors::router>(actors::actor_kind::router);
-  }
+  /// Returns a course replica's router.
+  const actors::router& router(replica_id id, call_name call = "router") const;
   /// The state machine, including what recognizes duplicates.
-  actors::wrapped_state& state(replica_id id) const { return router(id, "state").state(); }
+  actors::wrapped_state& state(replica_id id, call_name call = "state") const;
   /// Reads a key from the replica's local state; "" if it is missing. Throws if `GET` is not a read.
   std::string value(replica_id id, std::string_view key) const;
 
@@ -74,13 +72,12 @@ class replica_cluster : public virtual_cluster {
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   /// The sum of the steps of `advance_log_clocks`.
   std::chrono::milliseconds log_clock_steps() const { return log_clock_steps_; }
-  /// Each process must call it.
-  void check_idle(const virtual_node& node, const actors::actor_group& replica) const;
 
  private:
   class transport;
   class process;
 
+  void check_idle(const virtual_node& node, const actors::actor_group& replica) const;
   instant router_lease_expiry(const virtual_node& node) const override;
   json::directory directory_of(replica_id self) const;
 

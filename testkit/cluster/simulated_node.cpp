@@ -18,9 +18,9 @@ networked_cluster::simulated_node::~simulated_node() {
   for (const auto& end : ends_)
     if (const auto open = end.lock())
       open->close(has_power);
-  for (const auto& [ticket, number] : pending_)
+  for (const auto number : pending_)
     cluster_.abandon(number);
-  for (const auto& [ticket, result] : pending_admin_)
+  for (const auto& result : admin_calls_)
     result->reply = result->reply.value_or(reply{outcome::unknown, std::string(node_has_crashed)});
 }
 
@@ -28,11 +28,13 @@ actors::node_runtime_setup networked_cluster::simulated_node::make_setup() {
   return {.identity = cluster_.identity_of(host_.id),
           .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
           .raft_thread = cluster_.scheduler(),
-          .router_thread = cluster_.scheduler(),
+          .applier_thread = cluster_.scheduler(),
           .make_state = cluster_.settings().make_state,
           .host = actors::with_clock_lag(make_host(), *host_.storage.disk),
           .raft = cluster_.next_raft_options(),
-          .router = cluster_.settings().router,
+          .snapshots = {cluster_.settings().router.snapshot_after_bytes,
+                        cluster_.settings().router.snapshot_chunk_bytes},
+          .timeout = cluster_.request_timeout_,
           .max_call_time = cluster_.max_call_time_,
           .founding_delay = cluster_.founding_delay_,
           .after_step = [this](const raft::core& core,
@@ -52,20 +54,16 @@ actors::host networked_cluster::simulated_node::make_host() {
 
 void networked_cluster::simulated_node::take_time(actors::state_call kind) {
   const auto& times = cluster_.machines_[host_.id.value].times;
-  const auto time = kind == actors::state_call::apply  ? times.apply
-                    : kind == actors::state_call::read ? times.read
-                                                       : times.load;
+  const auto time = kind == actors::state_call::apply       ? times.apply
+                    : kind == actors::state_call::read      ? times.read
+                    : kind == actors::state_call::save_part ? times.save_part
+                                                            : times.load;
   if (time > duration::zero())
     cluster_.keep_router_busy(host_, time);
 }
 
 std::uint64_t networked_cluster::simulated_node::checksum() const {
-  return troupe::checksum(runtime_.actors()->inspect<actors::router>(actors::actor_kind::router).state());
-}
-
-void networked_cluster::simulated_node::on_idle() {
-  if (actors())
-    cluster_.check_idle(host_, *actors());
+  return troupe::checksum(cluster_.state(host_.id));
 }
 
 // ---- input
@@ -108,12 +106,42 @@ void networked_cluster::simulated_node::schedule(duration delay, std::function<v
 
 // ---- requests
 
+/// A tracked request, or any other call. A node that has crashed answers nobody.
+class networked_cluster::simulated_node::call final : public actors::caller {
+ public:
+  call(simulated_node& node, request_number number) : node_(node), number_(number) {}
+  call(simulated_node& node, std::shared_ptr<admin_call> result, bool is_backup)
+      : node_(node), result_(std::move(result)), is_backup_(is_backup) {}
+
+  void deliver(reply result) override {
+    if (!node_.host_.is_alive || (is_backup_ && result.outcome == outcome::ok))
+      return;
+    if (result_) {
+      result_->reply = std::move(result);
+    } else if (node_.pending_.erase(number_) > 0) {
+      node_.cluster_.complete(number_, std::move(result));
+    } else {
+      node_.cluster_.add_violation(fmt::format("one reply per request: {} has answered {} again",
+                                               to_string(node_.host_.id),
+                                               node_.cluster_.requests_[number_].mid));
+    }
+  }
+  void deliver_comparison(state_comparison result) override {
+    *result_ = {reply{outcome::ok, {}}, std::move(result)};
+  }
+
+ private:
+  simulated_node& node_;
+  request_number number_{};
+  std::shared_ptr<admin_call> result_;
+  bool is_backup_ = false;
+};
+
 std::string networked_cluster::simulated_node::submit(request_number number) {
-  const auto ticket = ++last_ticket_;
   const auto& cmd = cluster_.requests_[number].command;
-  auto mid = runtime_.id_of(ticket).mid;
-  actors::submission request{ticket, cmd, cluster_.is_read(cmd), now() + cluster_.request_timeout_};
-  pending_.emplace(ticket, number);
+  actors::submission request{cmd, cluster_.is_read(cmd)};
+  auto mid = accept(request, std::make_shared<call>(*this, number));
+  pending_.insert(number);
   const trace::context_scope trace_scope(trace::current);
   cluster_.trace_submission(number, mid);
   pass_on(std::move(request));
@@ -122,12 +150,18 @@ std::string networked_cluster::simulated_node::submit(request_number number) {
 
 void networked_cluster::simulated_node::submit_admin(actors::submission request,
                                                      std::shared_ptr<admin_call> result) {
-  request.ticket = ++last_ticket_;
-  request.deadline = now() + cluster_.request_timeout_;
-  pending_admin_[request.ticket] = std::move(result);
-  if (request.task)
-    tasks_[request.ticket] = request.task;
+  std::erase_if(admin_calls_, [](const auto& earlier) { return earlier->reply.has_value(); });
+  admin_calls_.push_back(result);
+  accept(request, std::make_shared<call>(*this, std::move(result), request.task && request.task->backup));
   pass_on(std::move(request));
+}
+
+std::string networked_cluster::simulated_node::accept(actors::submission& request,
+                                                      std::shared_ptr<call> from) {
+  request.caller = std::move(from);
+  request.submitted_at = now();
+  runtime_.accept(request);
+  return request.id.mid;
 }
 
 void networked_cluster::simulated_node::pass_on(actors::submission request) {
@@ -135,28 +169,9 @@ void networked_cluster::simulated_node::pass_on(actors::submission request) {
                         [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
 }
 
-void networked_cluster::simulated_node::on_comparison(actors::request_ticket ticket,
-                                                      state_comparison result) {
-  if (const auto found = pending_admin_.extract(ticket))
-    *found.mapped() = {reply{outcome::ok, {}}, std::move(result)};
-}
-
-void networked_cluster::simulated_node::on_reply(actors::request_ticket ticket, reply result) {
-  if (!host_.is_alive)
-    return;
-  if (const auto task = tasks_.extract(ticket); task && !task.mapped()->claim())
-    return; // the router has begun it, and answers
-  if (const auto found = pending_.extract(ticket))
-    cluster_.complete(found.mapped(), std::move(result));
-  else if (const auto admin = pending_admin_.extract(ticket))
-    admin.mapped()->reply = std::move(result);
-  else
-    cluster_.add_violation(fmt::format("one reply per request: {} has answered {} again", to_string(host_.id),
-                                       runtime_.id_of(ticket).mid));
-}
-
 /// The callback runs outside the actors, so that it may use the cluster.
 void networked_cluster::simulated_node::on_status(const node_status& status) {
+  status_ = status;
   if (!cluster_.on_status_ || std::exchange(announced_, actors::without_indexes(status)) == announced_)
     return;
   cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });

@@ -54,7 +54,8 @@ enum class wire_format {
 struct call_times {
   duration apply{0};
   duration read{0};
-  duration load{0}; ///< of a whole snapshot
+  duration load{0};      ///< of a whole snapshot
+  duration save_part{0}; ///< of each part of a snapshot, a backup or a hash
   bool operator==(const call_times&) const = default;
 };
 

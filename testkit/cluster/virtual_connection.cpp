@@ -52,11 +52,14 @@ std::size_t virtual_connection::send(const actors::frames::frame& message) {
     return size;
   const auto* const node = std::get_if<actors::frames::for_node>(&message);
   const auto* const request = node ? std::get_if<node_request>(&node->message) : nullptr;
-  if (request && std::ranges::find(queue_, request->id.mid, &queued_frame::mid) != queue_.end())
+  // Each term needs its own copy.
+  const auto mid =
+      request ? fmt::format("{} {}", request->id.mid, medium_.cluster.core(own_).term().value) : "";
+  if (request && std::ranges::find(queue_, mid, &queued_frame::mid) != queue_.end())
     ++medium_.requests_queued_twice;
   queued_bytes_ += size;
-  queue_.push_back({std::make_shared<const std::string>(std::move(bytes)), traced_type(message),
-                    trace::current, request ? request->id.mid : ""});
+  queue_.push_back(
+      {std::make_shared<const std::string>(std::move(bytes)), traced_type(message), trace::current, mid});
   transmit();
   return size;
 }

@@ -150,6 +150,15 @@ actors::storage_space virtual_log::space() {
 
 bool virtual_log::is_stalled() { return node_.is_alive && log_ && log_->is_stalled(); }
 
+actors::room_level virtual_log::room() {
+  return node_.is_alive && log_ ? log_->room() : actors::room_level::ample;
+}
+
+void virtual_log::keep_snapshot_room(bool is_kept) {
+  if (log_)
+    log_->keep_snapshot_room(is_kept);
+}
+
 void virtual_log::keep_catch_up_room(bool is_kept) {
   if (log_)
     log_->keep_catch_up_room(is_kept);

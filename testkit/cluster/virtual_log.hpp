@@ -28,6 +28,8 @@ class virtual_log final : public actors::storage {
   void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
   actors::storage_space space() override;
   bool is_stalled() override;
+  actors::room_level room() override;
+  void keep_snapshot_room(bool is_kept) override;
   void keep_catch_up_room(bool is_kept) override;
 
   /// Completes the background sync, if one is in progress.

@@ -19,8 +19,8 @@ namespace troupe::testkit {
 /// The groups of actors that a server may run on separate threads.
 enum class node_thread {
   clients, ///< the client network actor
-  router,
-  raft, ///< with the log store and the peer network actor
+  router,  ///< in a `troupe::node`, its applier
+  raft,    ///< with the log store and the peer network actor
 };
 
 /// One incarnation of a course replica or a server.

@@ -3,14 +3,14 @@
 // reading.
 
 #include "actors/disk/file_system.hpp"
-#include "actors/node/state_task.hpp"
+#include "actors/node/submission.hpp"
 #include "actors/state/replicated_state.hpp"
 
 namespace troupe::actors {
 
 inline constexpr auto backup_is_running = "another backup of this node is in progress";
 
-/// Serializes one backup in parts, on the router's thread.
+/// Serializes one backup in parts, on the applier's thread.
 class backup_producer {
  public:
   enum class step { written, waiting, ended };
@@ -21,6 +21,8 @@ class backup_producer {
   /// Passes the next part to the sink, if that has room. An exception of the state machine fails the backup.
   /// Must not be called again after `ended`.
   step advance(state_machine& state, const replicated_state& progress);
+  /// Whether `advance` would do more than wait.
+  bool is_ready() const { return sink_->has_room() || has_failed(); }
   bool has_failed() const { return sink_->has_failed(); }
   /// Call before the state is replaced. The backup then begins again, with the later state.
   void drop_view() { view_.reset(); }

@@ -61,6 +61,11 @@ void node_sessions::record(const write_sequence& write, held_reply reply) {
   own.hold(std::move(reply));
 }
 
+std::uint64_t node_sessions::last_executed(replica_id node) const {
+  const auto found = sessions_.find(node);
+  return found == sessions_.end() ? 0 : found->second.executed;
+}
+
 bool node_sessions::has_executed(const write_sequence& write) const {
   const auto found = sessions_.find(owner_of(write.session));
   return found != sessions_.end() && write.number <= found->second.executed;

@@ -38,6 +38,10 @@ class node_sessions {
   /// Precondition: `admit` has just returned `execute` for this write.
   void record(const write_sequence& write, held_reply reply);
 
+  /// The number of the last write that the node's current session has executed.
+  std::uint64_t last_executed(replica_id node) const;
+  /// Returns the node whose current session this is, or `no_replica`.
+  replica_id owner_of(session_id id) const;
   bool has_executed(const write_sequence& write) const;
   /// Returns null unless the write has been executed, and its node may still lack the reply. Valid until the
   /// next change.
@@ -58,9 +62,6 @@ class node_sessions {
     void hold(held_reply reply);
     void free_up_to(std::uint64_t number);
   };
-
-  /// Returns the node whose current session this is, or `no_replica`.
-  replica_id owner_of(session_id id) const;
 
   std::map<replica_id, session> sessions_;
 };

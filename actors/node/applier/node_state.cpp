@@ -104,6 +104,7 @@ class node_state_reader final : public raft::snapshot_reader {
 } // namespace
 
 node_sessions::verdict node_state::apply_write(const node_request& write, const raft::entry& entry) {
+  time_ = entry.time;
   const auto verdict = sessions_.admit(*write.sequence);
   if (verdict != node_sessions::verdict::execute)
     return verdict;
@@ -133,6 +134,7 @@ admin_result node_state::admin_result_of(const node_sessions::held_reply& held) 
 
 /// A removed node keeps its session for as long as it has to vote.
 void node_state::apply_control_entry(const raft::entry& entry) {
+  time_ = entry.time;
   if (const auto* const configuration = std::get_if<raft::configuration>(&entry.payload)) {
     members_.on_configuration(*configuration);
     sessions_.close_if([this](replica_id node) { return members_.has_left(node); });

@@ -15,9 +15,9 @@ using endpoint = cluster::listed_member;
 namespace troupe::actors::frames {
 
 /// Increment it for a change that a running cluster could not follow.
-inline constexpr std::uint32_t protocol_version = 3;
+inline constexpr std::uint32_t protocol_version = 4;
 
-/// Large enough for a log entry with the largest command, or for the largest reply.
+/// Large enough for a log entry with the largest command.
 inline constexpr std::size_t max_bytes = 64 << 20;
 inline constexpr std::size_t max_handshake_bytes = 4 << 10;
 /// Large enough for a `bootstrap_reply`.

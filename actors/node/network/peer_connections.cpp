@@ -19,6 +19,9 @@ constexpr std::size_t max_pending_handshakes = 32;
 /// The limit on the peers that this node knows only because they have connected.
 constexpr std::ptrdiff_t max_unknown_peers = 64;
 
+/// A peer that has sent nothing during so many checks is not responsive.
+constexpr unsigned max_idle_checks = 2;
+
 /// A node may send requests, and open sessions, only in its own name.
 bool is_from(replica_id sender, const node_message& message) {
   if (const auto* const request = std::get_if<node_request>(&message))
@@ -36,23 +39,32 @@ void send_back(connection& link, const frames::frame& message) {
 } // namespace
 
 peer_connections::peer_connections(const node_identity& identity, cluster::directory_id directory,
-                                   session_id session, const node_members& members, connection_host& host,
-                                   connection_listener& listener)
-    : identity_(identity), members_(members), host_(host), listener_(listener), own_{directory},
-      session_(session) {}
+                                   session_id session, connection_host& host, connection_listener& listener)
+    : identity_(identity), host_(host), listener_(listener), own_{directory}, session_(session) {}
 
 void peer_connections::set_peers(const std::vector<endpoint>& wanted) {
-  for (auto& other : peers_) {
+  for (auto& other : peers_)
     other.is_wanted = std::ranges::count(wanted, other.endpoint) > 0;
-    if (other.inbound && is_in_cluster(other) && members_.has_left(other.sender.id))
-      close_inbound(other); // its next `hello` is refused
-  }
   for (const auto& other : wanted)
     if (other != identity_.self() && !find(other)) {
       auto& added = find_or_add(other);
       added.is_wanted = true;
       dial(added);
     }
+}
+
+/// A listed node that is no member may be empty. It must hear of this cluster, or it could found another.
+void peer_connections::set_members(node_members members) {
+  members_ = std::move(members);
+  for (auto& other : peers_)
+    if (other.inbound && is_in_cluster(other) && members_.has_left(other.sender.id))
+      close_inbound(other); // its next `hello` is refused
+  auto wanted = identity_.listed;
+  for (const auto* const list : {&members_.members(), &members_.leaving()})
+    for (const auto& member : *list)
+      if (member.id != own_.id)
+        wanted.push_back(member.endpoint());
+  set_peers(wanted);
 }
 
 void peer_connections::announce(std::string cluster_name, replica_id id) {
@@ -140,41 +152,38 @@ void peer_connections::check() {
   for (; !handshakes_.empty() && now >= handshakes_.front().accepted_at + peer_timeout;
        handshakes_.pop_front())
     handshakes_.front().link->close();
+  listener_.on_table_changed();
 }
 
 // ---- what is known about a peer
 
-std::string peer_connections::failure(const endpoint& other) const {
-  const auto* const found = find(other);
-  return found ? found->failure : other == identity_.self() ? "" : peer{}.failure;
+bool peer_connections::is_open(replica_id to) const {
+  return to != no_replica && std::ranges::any_of(peers_, [to](const peer& other) {
+           return other.receiver.id == to && other.state == outbound_state::open;
+         });
 }
 
-bool peer_connections::is_in_other_cluster(const endpoint& other) const {
-  const auto* const found = find(other);
-  return found && found->is_in_other_cluster;
-}
-
-const frames::credentials* peer_connections::reached_at(const endpoint& other) const {
-  const auto* const found = find(other);
-  return found && found->state == outbound_state::open ? &found->receiver : nullptr;
+bool peer_connections::has_room(replica_id to) const {
+  return std::ranges::none_of(peers_, [to](const peer& other) {
+    return other.receiver.id == to && other.outbound && other.outbound->queued_bytes() > max_queued_bytes;
+  });
 }
 
 /// A peer sends an echo every second.
-const frames::credentials* peer_connections::heard_from(const endpoint& other) const {
-  const auto* const found = find(other);
-  return found && found->inbound && std::chrono::seconds(found->idle_checks) < peer_timeout ? &found->sender
-                                                                                            : nullptr;
+bool peer_connections::has_recently_sent(const peer& from) {
+  return from.inbound && std::chrono::seconds(from.idle_checks) < peer_timeout;
 }
 
-bool peer_connections::is_responsive(const endpoint& other) const {
-  const auto* const found = find(other);
-  return found && found->idle_checks < 2;
-}
-
-const endpoint* peer_connections::endpoint_of(replica_id id) const {
-  const auto found = std::ranges::find_if(
-      peers_, [&](const peer& other) { return is_in_cluster(other) && other.sender.id == id; });
-  return found == peers_.end() ? nullptr : &found->endpoint;
+connection_table peer_connections::table() const {
+  connection_table result;
+  for (const auto& other : peers_)
+    result.peers.push_back(
+        {other.endpoint, other.failure,
+         other.state == outbound_state::open ? std::optional(other.receiver) : std::nullopt,
+         has_recently_sent(other) ? std::optional(other.sender) : std::nullopt,
+         is_in_cluster(other) ? other.sender.id : no_replica, other.idle_checks < max_idle_checks,
+         other.is_in_other_cluster});
+  return result;
 }
 
 // ---- the connections on which this node sends
@@ -326,8 +335,8 @@ std::optional<frames::refusal> peer_connections::check_membership(const frames::
 /// power loss looks alike, but its machine answers the echo by resetting the old connection.
 std::optional<frames::refusal> peer_connections::check_for_copy(const frames::hello& hello) {
   auto* const original = find(hello.sender);
-  if (!heard_from(hello.sender) || !is_in_cluster(*original) || original->sender != hello.credentials.value ||
-      original->sender_session == hello.session.value)
+  if (!original || !has_recently_sent(*original) || !is_in_cluster(*original) ||
+      original->sender != hello.credentials.value || original->sender_session == hello.session.value)
     return std::nullopt;
   send_back(*original->inbound, frames::echo{});
   return {{fmt::format(
@@ -374,6 +383,7 @@ void peer_connections::admit(const frames::hello& hello, const connection_ptr& l
       from.receiver_session != from.sender_session)
     fail(from, "it has restarted");
   dial(from);
+  listener_.on_table_changed();
   if (cluster_.empty() && !hello.cluster.empty())
     listener_.on_member_seen(from.endpoint);
 }
@@ -382,7 +392,8 @@ void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> re
                                        std::size_t partial_bytes) {
   const auto link = from.inbound;
   const auto id = from.sender.id;
-  from.idle_checks = 0;
+  if (std::exchange(from.idle_checks, 0) >= max_idle_checks)
+    listener_.on_table_changed();
   peer_events events;
   from_node messages{id, {}};
   std::optional<cluster::bootstrap_request> last_request;
@@ -416,6 +427,7 @@ void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> re
 
 void peer_connections::close_inbound(peer& from) {
   std::exchange(from.inbound, nullptr)->close();
+  listener_.on_table_changed();
   if (is_in_cluster(from))
     report(from.sender.id, raft::connection_closed{from.sender.id});
 }

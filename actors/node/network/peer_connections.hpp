@@ -71,6 +71,8 @@ class connection_listener {
   virtual void on_member_seen(const endpoint& member) = 0;
   /// The connection to the peer has been established, or its `failure` has a new reason.
   virtual void on_peer_changed(const endpoint& peer) = 0;
+  /// Anything else in `peer_connections::table` may have changed.
+  virtual void on_table_changed() = 0;
   /// A member has refused this node, because it has left the cluster.
   virtual void on_removed() = 0;
   /// Receives why a connection from another host was refused or closed.
@@ -85,12 +87,15 @@ class peer_connections {
   static constexpr std::chrono::seconds peer_timeout{4};
 
   /// The references must outlive this object.
-  /// @param members  empty until this node has an id. Call `set_peers` after each change
   peer_connections(const node_identity& identity, cluster::directory_id directory, session_id session,
-                   const node_members& members, connection_host& host, connection_listener& listener);
+                   connection_host& host, connection_listener& listener);
 
-  /// Dials these, and forgets the others unless they are connected. Turns away those that have left.
+  /// Dials these, and forgets the others unless they are connected.
   void set_peers(const std::vector<endpoint>& wanted);
+  /// Dials the members and the listed nodes, and turns away those that have left.
+  void set_members(node_members members);
+  /// Empty until this node has an id.
+  const node_members& members() const { return members_; }
   /// Tells all peers that this node has become a member.
   void announce(std::string cluster_name, replica_id id);
   /// Discards all that this node has queued for its peers, and connects again.
@@ -105,17 +110,10 @@ class peer_connections {
   void send_request(const endpoint& to, const cluster::bootstrap_request& request);
   void send_reply(const endpoint& to, const frames::bootstrap_reply& reply);
 
-  /// Why the peer cannot be reached; empty if it can.
-  std::string failure(const endpoint& other) const;
-  bool is_in_other_cluster(const endpoint& other) const;
-  /// The directory that this node reaches there; null if it reaches none.
-  const frames::credentials* reached_at(const endpoint& other) const;
-  /// The directory that has recently sent from there; null if none has.
-  const frames::credentials* heard_from(const endpoint& other) const;
-  /// Whether the peer has sent anything since the last `check` but one.
-  bool is_responsive(const endpoint& other) const;
-  /// Returns the peer that has announced this id, or null.
-  const endpoint* endpoint_of(replica_id id) const;
+  /// Whether the connection to this member is established, and whether it then takes a further frame.
+  bool is_open(replica_id to) const;
+  bool has_room(replica_id to) const;
+  connection_table table() const;
   /// Call once per second.
   void check();
 
@@ -144,7 +142,7 @@ class peer_connections {
     dial_hints hints{};
     instant hello_sent_at{};
     duration backoff{0};
-    std::string failure = "not connected yet";
+    std::string failure = peer_state{}.failure;
     bool is_in_other_cluster = false; ///< according to its last refusal
 
     connection_ptr inbound{};
@@ -178,6 +176,7 @@ class peer_connections {
                        std::size_t partial_bytes);
   void close_inbound(peer& from);
 
+  static bool has_recently_sent(const peer& from);
   bool is_in_cluster(const peer& from) const { return !cluster_.empty() && from.inbound_cluster == cluster_; }
   void report(replica_id about, peer_events::event event) const;
   peer& find_or_add(const endpoint& other);
@@ -187,7 +186,7 @@ class peer_connections {
   handshake_list::iterator find_handshake(const connection& source);
 
   const node_identity& identity_;
-  const node_members& members_;
+  node_members members_;
   connection_host& host_;
   connection_listener& listener_;
   std::string cluster_;

@@ -1,9 +1,9 @@
 #pragma once
-// Writes a backup to a real file, on another thread than the router's.
+// Writes a backup to a real file, on another thread than the applier's.
 
 #include "actors/disk/durable_paths.hpp"
 #include "actors/node/process/callback_thread.hpp"
-#include "actors/node/state_task.hpp"
+#include "actors/node/submission.hpp"
 
 #include <future>
 #include <optional>

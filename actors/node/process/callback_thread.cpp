@@ -1,7 +1,5 @@
 #include "actors/node/process/callback_thread.hpp"
 
-#include <algorithm>
-#include <iterator>
 #include <utility>
 
 namespace troupe::actors {
@@ -16,21 +14,15 @@ thread_local const callback_thread* running_for = nullptr;
 callback_thread::callback_thread(std::function<void(const std::string&)> on_exception)
     : on_exception_(std::move(on_exception)) {}
 
-void callback_thread::post(std::vector<job>& jobs) {
-  if (jobs.empty())
-    return;
-  std::unique_lock lock(mutex_);
-  if (!is_finishing_)
-    std::ranges::move(jobs, std::back_inserter(queue_));
-  lock.unlock(); // otherwise the woken thread would block on the mutex
-  changed_.notify_one();
-  jobs.clear();
-}
-
 void callback_thread::post(job next) {
-  std::vector<job> jobs;
-  jobs.push_back(std::move(next));
-  post(jobs);
+  std::unique_lock lock(mutex_);
+  if (is_finishing_)
+    return;
+  queue_.push_back(std::move(next));
+  const bool must_wake = !is_working_ && queue_.size() == 1;
+  lock.unlock(); // otherwise the woken thread would block on the mutex
+  if (must_wake)
+    changed_.notify_one();
 }
 
 void callback_thread::run_or_post(job next) { running_for == this ? post(std::move(next)) : run(next); }

@@ -24,8 +24,6 @@ class callback_thread {
   callback_thread(const callback_thread&) = delete;
   callback_thread& operator=(const callback_thread&) = delete;
 
-  /// Takes all jobs out of the list.
-  void post(std::vector<job>& jobs);
   void post(job next);
   /// Runs a job on the calling thread, unless that is already in one of its jobs. It is then posted, so that
   /// a callback which starts another cannot overflow the stack.

@@ -31,12 +31,20 @@ std::uint64_t random_number() {
   return std::uniform_int_distribution<std::uint64_t>(1)(device);
 }
 
+/// Whether the node leads, and can reach a peer that might take over.
+bool has_transferee(const node_status& status, const std::string& name) {
+  return status.leader == name && std::ranges::any_of(status.members, [&](const auto& member) {
+           return member.first != name && member.second.role == node_role::voter &&
+                  member.second.is_reachable;
+         });
+}
+
 } // namespace
 
 // ---- starting and stopping
 
 void node::process::start() try {
-  auto& [files, log_files, raft_thread, router_thread, storage, monitor, sockets, runtime] = *parts_;
+  auto& [files, log_files, raft_thread, applier_thread, storage, monitor, sockets, runtime] = *parts_;
   if (!options_.peer_certs.empty())
     certificates_.emplace(options_.peer_certs, options_.name, make_host().log);
   sockets.emplace(
@@ -53,23 +61,24 @@ void node::process::start() try {
       actors::node_runtime_setup{.identity = checked_.identity,
                                  .session = {random_number()},
                                  .raft_thread = raft_thread.actors(),
-                                 .router_thread = router_thread.actors(),
+                                 .applier_thread = applier_thread.actors(),
                                  .make_state = options_.make_state,
                                  .host = make_host(),
                                  .raft = raft,
-                                 .router = {.snapshot_after_bytes = options_.snapshot_after_bytes},
+                                 .snapshots = {.snapshot_after_bytes = options_.snapshot_after_bytes},
+                                 .timeout = options_.timeout,
                                  .max_call_time = options_.max_call_time},
       *files, static_cast<actors::node_host&>(*this));
   sockets->serve(runtime->peers());
   runtime->start();
   files->wait_in_shortages(
       {[this](const std::string& error) { on_shortage(error); }, [this] { return wait_in_shortage(); }});
-  for (auto* const thread : {&router_thread, &raft_thread})
+  for (auto* const thread : {&applier_thread, &raft_thread})
     thread->on_exception([this](const std::string& reason) { fail(reason); });
   if (certificates_)
     check_certificates();
   schedule(upkeep_interval, [this] { do_upkeep(); });
-  router_thread.start([](net::loop_deputy&) {});
+  applier_thread.start([](net::loop_deputy&) {});
   raft_thread.start([this](net::loop_deputy& deputy) { before_sleep(deputy); });
   is_status_due_ = false;
   announce_status();
@@ -107,7 +116,7 @@ void node::process::shut_down() {
     return;
   }
   drain_and_stop();
-  if (!parts_->router_thread.is_this_thread())
+  if (!parts_->applier_thread.is_this_thread())
     return release();
   // The state machine has called `exit`, or has destroyed its node. The rest must wait until that call
   // returns.
@@ -128,23 +137,17 @@ void node::process::drain_and_stop() {
   refusal_ = refusal_.value_or("the node is being destroyed");
   is_destroyed_ = true;
   changed_.notify_all();
-  has_requests_ = has_transferee_ = true; // until Raft's thread has looked
-  asio::post(parts_->raft_thread.io(), [this] {
-    is_leaving_ = true;
-    parts_->runtime->begin_shutdown();
-  });
+  asio::post(parts_->raft_thread.io(), [this] { parts_->runtime->begin_shutdown(); });
   changed_.wait_for(lock, grace_period,
-                    [this] { return !has_requests_ || status_.phase != node_phase::ready; });
-  asio::post(parts_->raft_thread.io(), [this] {
-    if (!parts_->runtime->has_transferee())
-      return;
+                    [this] { return unanswered_ == 0 || status_.phase != node_phase::ready; });
+  if (has_transferee(status_, options_.name)) {
     log(log_level::info, "shutting down: transferring the leadership");
-    parts_->runtime->actors()->transfer_leadership();
-  });
-  const bool was_leader = status_.leader == options_.name;
-  changed_.wait_for(lock, grace_period, [&] {
-    return !was_leader || (status_.leader == options_.name ? !has_transferee_ : !status_.leader.empty());
-  });
+    asio::post(parts_->raft_thread.io(), [this] { parts_->runtime->actors()->transfer_leadership(); });
+    changed_.wait_for(lock, grace_period, [this] {
+      return status_.phase == node_phase::stopped ||
+             (!status_.leader.empty() && !has_transferee(status_, options_.name));
+    });
+  }
   asio::post(parts_->raft_thread.io(), [this] { stop("the node was destroyed", false); });
   is_stop_due_ = true; // Raft's thread may be the one that waits for a file
   changed_.wait(lock, [this] { return has_replied_to_all_; });
@@ -159,19 +162,18 @@ void node::process::stop(const std::string& reason, bool is_failure) {
   }
   if (trace_)
     trace_->record_exit(reason);
-  if (parts_->runtime)
+  if (parts_->runtime) {
+    std::unique_lock lock(mutex_);
+    const auto last = actors::stopped(status_, reason);
+    lock.unlock();
+    on_status(last);
     parts_->runtime->stop(reason);
+  }
   if (parts_->sockets)
     parts_->sockets->close();
   take_submissions();
-  std::vector<actors::request_ticket> unanswered;
-  for (const auto& [ticket, from] : callers_)
-    unanswered.push_back(ticket);
-  std::ranges::sort(unanswered);
-  for (const auto ticket : unanswered)
-    on_reply(ticket, {callers_.at(ticket).is_read ? outcome::no_effect : outcome::unknown,
-                      "the node has stopped: " + reason});
-  callbacks_.post(due_callbacks_);
+  while (unposted_callbacks_ > 0) // the applier has claimed a caller, and is about to post its reply
+    std::this_thread::yield();
   if (is_failure)
     report_failure(reason);
   const std::lock_guard lock(mutex_);
@@ -201,14 +203,14 @@ void node::process::report_failure(const std::string& reason) {
 /// Once the threads have ended, this one lets the actors exit.
 void node::process::release() {
   auto& parts = *parts_;
-  parts.router_thread.stop();
+  parts.applier_thread.stop();
   parts.raft_thread.stop();
   stop("the node could not start", false);
   const auto run_actors = [&parts] {
     do {
-      parts.router_thread.actors().run_jobs();
+      parts.applier_thread.actors().run_jobs();
       parts.raft_thread.actors().run_jobs();
-    } while (parts.router_thread.actors().runnable() > 0 || parts.raft_thread.io().poll() > 0);
+    } while (parts.applier_thread.actors().runnable() > 0 || parts.raft_thread.io().poll() > 0);
   };
   run_actors();
   try {
@@ -259,6 +261,8 @@ void node::process::finish_backup() {
 
 void node::process::on_status(const node_status& status) {
   const std::lock_guard lock(mutex_);
+  if (status_.phase == node_phase::stopped)
+    return;
   status_ = status;
   changed_.notify_all();
   announce_status();
@@ -340,7 +344,6 @@ bool node::process::wait_in_shortage() {
   if (lacks_id) { // then this is Raft's thread, but the requests must still time out
     take_submissions();
     parts_->runtime->expire_early_requests();
-    callbacks_.post(due_callbacks_);
   }
   return true;
 }

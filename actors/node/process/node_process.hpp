@@ -1,8 +1,8 @@
 #pragma once
 // The real host of a `node_runtime`. It has these threads:
 //
-//   Raft's         the sockets, and the network, raft and log store actors. It runs none of the user's code
-//   the router's   the state machine
+//   Raft's         the sockets, and all actors but the applier. It runs none of the user's code
+//   the applier's  the state machine
 //   the callbacks' `on_reply`, `on_status` and `on_stop`
 //   the log's      `on_log`
 //   the files'     writes backups, and reads certificates
@@ -21,24 +21,7 @@
 
 #include <unistd.h>
 
-#include <unordered_map>
-
 namespace troupe {
-
-namespace actors {
-
-/// Where the reply to a request goes: to a callback, to a future, or to a task.
-struct caller {
-  std::function<void(reply)> on_reply{};
-  std::optional<std::promise<reply>> promise{};
-  std::optional<std::promise<state_comparison>> comparison{};
-  state_task_ptr task{}; ///< it has neither of those then
-  std::size_t bytes = 0; ///< that the request counts for in `max_pending_bytes`
-  bool is_read = false;
-  bool is_accepted = false;
-};
-
-} // namespace actors
 
 /// It outlives its `node` while a `submitter` refers to it, but has released all its resources by then.
 class node::process final : actors::node_host, public std::enable_shared_from_this<process> {
@@ -50,24 +33,28 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   void start();
   /// Does the work of the node's destructor, on any thread but Raft's.
   void shut_down();
-  /// Frees all resources, also after `start` has thrown. Must not be called on the router's thread.
+  /// Frees all resources, also after `start` has thrown. Must not be called on the applier's thread.
   void release();
 
-  void submit(command cmd, actors::caller from);
-  /// Submits what is no command, or one that has been classified.
-  void submit(actors::submission request, actors::caller from);
+  void submit(command cmd, std::function<void(reply)> on_reply);
+  std::future<reply> submit(command cmd);
+  /// Submits a removal, a transfer or the task of `with_state`.
+  std::future<reply> submit(actors::submission request);
+  std::future<state_comparison> compare_states();
   std::future<reply> backup(const std::filesystem::path& file);
   void save_trace(const std::filesystem::path& file);
   bool wait_until_ready(std::chrono::milliseconds timeout);
   node_status status();
 
  private:
+  class call;
+
   /// What exists only while the node does. The order of the members is that of their dependencies.
   struct resources {
     std::optional<disk::posix_file_system> files;
     std::optional<disk::disk_log> log;
     /// A lone write passes through many short rounds, in each of which a second poll would find nothing.
-    net::actor_thread raft_thread{1, actors::wake_mode::post}, router_thread{1, actors::wake_mode::post};
+    net::actor_thread raft_thread{1, actors::wake_mode::post}, applier_thread{1, actors::wake_mode::post};
     std::optional<disk::background_storage> storage;
     std::optional<actors::directory_monitor> monitor;
     std::optional<actors::tcp_connector> sockets;
@@ -84,8 +71,6 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   }
   actors::storage& open_log(const disk::log_identity& identity) override;
   trace::recorder* open_trace(const disk::log_identity& identity) override;
-  void on_reply(actors::request_ticket ticket, reply result) override;
-  void on_comparison(actors::request_ticket ticket, state_comparison result) override;
   bool has_room_for_replies() override { return waiting_reply_bytes_ <= options_.max_pending_bytes; }
   void on_status(const node_status& status) override;
   void on_members(const actors::node_members& members) override {
@@ -108,15 +93,16 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   void finish_backup();
   void announce_status();
   void check_certificates();
-  void refuse(actors::caller& from, std::string reason);
-  void fulfil(actors::caller& from, reply result);
+  void submit_command(command cmd, std::shared_ptr<call> from);
+  void submit(actors::submission request, std::shared_ptr<call> from);
+  void on_answered();
   void on_shortage(const std::string& error);
   bool wait_in_shortage();
   void on_damage(const std::string& damage);
   actors::host make_host();
   void fail(const std::string& reason);
   std::string classify(const command& cmd, bool& is_read);
-  std::string enqueue(actors::submission& request, actors::caller& from);
+  std::string enqueue(actors::submission& request, call& from);
   void log(actors::log_level level, const std::string& text);
   void on_callback_exception(const std::string& message);
 
@@ -133,12 +119,11 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   std::condition_variable changed_;
   node_status status_;
   std::optional<std::string> refusal_; ///< why no request is accepted any more
-  std::vector<std::pair<actors::submission, actors::caller>> inbox_;
-  actors::request_ticket last_ticket_ = 0;
-  bool is_destroyed_ = false;
-  bool is_stop_due_ = false;        ///< the destructor's grace periods have ended
-  bool has_replied_to_all_ = false; ///< the node has stopped, and has posted its last callback
-  std::string shortage_;            ///< the last error of that kind
+  std::vector<actors::submission> inbox_;
+  std::atomic<bool> is_destroyed_ = false; ///< may be read without the mutex
+  bool is_stop_due_ = false;               ///< the destructor's grace periods have ended
+  bool has_replied_to_all_ = false;        ///< the node has stopped, and has posted its last callback
+  std::string shortage_;                   ///< the last error of that kind
   instant shortage_until_;
   net::log_limiter shortage_limiter_;
   std::string damage_; ///< in the directory
@@ -150,18 +135,14 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   std::atomic<std::size_t> queued_log_lines_ = 0, dropped_log_lines_ = 0;
   std::atomic<bool> is_log_closed_ = false;
   std::atomic<bool> has_logged_exception_ = false;
-  std::atomic<bool> has_requests_ = false,
-                    has_transferee_ = false; ///< for the destructor; change under the mutex
+  std::atomic<std::size_t> unanswered_ = 0;         ///< the accepted requests
+  std::atomic<std::size_t> unposted_callbacks_ = 0; ///< of those
 
   std::atomic<bool> is_status_due_ = true; ///< a call of `on_status` is queued, or the node has not started
   std::atomic<bool> is_certificate_check_due_ = false;
   std::optional<node_status> announced_; ///< without indexes; belongs to the callbacks' thread
 
-  // These belong to Raft's thread.
-  std::unordered_map<actors::request_ticket, actors::caller> callers_;
-  std::vector<actors::callback_thread::job> due_callbacks_;
-  bool is_leaving_ = false;
-  bool is_stopped_ = false;
+  bool is_stopped_ = false; ///< belongs to Raft's thread
 
   // These belong to the thread that destroys the node.
   bool has_finished_callbacks_ = false;

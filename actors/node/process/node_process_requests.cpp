@@ -7,8 +7,6 @@
 
 namespace troupe {
 
-using actors::caller;
-
 namespace {
 
 /// Estimates the memory of a pending request, apart from its arguments.
@@ -18,47 +16,132 @@ constexpr std::chrono::milliseconds classifier_poll_interval{50};
 
 } // namespace
 
-void node::process::submit(command cmd, caller from) {
+/// Where the answer to a request goes: to a callback, to a future, or to the file of a backup.
+class node::process::call final : public actors::caller, public std::enable_shared_from_this<call> {
+ public:
+  explicit call(process& owner) : owner_(owner) {}
+
+  /// The node has taken the request, which counts for so much in `max_pending_bytes`.
+  void accept(std::size_t bytes) {
+    owner_.pending_bytes_ += bytes_ = bytes;
+    ++owner_.unanswered_;
+    if (on_reply)
+      ++owner_.unposted_callbacks_;
+  }
+  /// Answers a request that has not been accepted, on the calling thread.
+  void refuse(std::string reason) {
+    const auto kept_alive = owner_.shared_from_this(); // the callback may destroy the node
+    result_ = {outcome::no_effect, std::move(reason)};
+    if (on_reply)
+      owner_.callbacks_.run_or_post([self = shared_from_this()] { self->run_callback(); });
+    else
+      fulfil();
+  }
+
+  void deliver(reply result) override {
+    result_ = std::move(result);
+    if (on_reply) {
+      owner_.waiting_reply_bytes_ += result_.value.size();
+      owner_.callbacks_.post([self = shared_from_this()] {
+        self->owner_.pending_bytes_ -= self->bytes_;
+        self->owner_.waiting_reply_bytes_ -= self->result_.value.size();
+        self->run_callback();
+      });
+      --owner_.unposted_callbacks_;
+    } else {
+      release_bytes();
+      fulfil();
+    }
+    owner_.on_answered();
+  }
+  void deliver_comparison(state_comparison result) override {
+    release_bytes();
+    comparison.value().set_value(std::move(result));
+    owner_.on_answered();
+  }
+
+  // It has at most one of the first three. Whoever answers takes it, because the actors may keep this object.
+  std::function<void(reply)> on_reply;
+  std::optional<std::promise<reply>> promise;
+  std::optional<std::promise<state_comparison>> comparison;
+  actors::state_task_ptr task;
+
+ private:
+  void run_callback() { std::exchange(on_reply, nullptr)(std::move(result_)); }
+  /// The destructor of a function that has not run is the user's code, and its memory counts until that has
+  /// run.
+  void release_bytes() {
+    if (!task || !task->function) {
+      owner_.pending_bytes_ -= bytes_;
+      return;
+    }
+    owner_.callbacks_.post(
+        [&owner = owner_, bytes = bytes_, unused = std::exchange(task->function, nullptr)] {
+          owner.pending_bytes_ -= bytes;
+        });
+  }
+  void fulfil() {
+    const auto backup = task ? std::exchange(task->backup, nullptr) : nullptr;
+    if (promise)
+      std::exchange(promise, std::nullopt)->set_value(std::move(result_));
+    else if (comparison)
+      comparison->set_value({.problem = std::move(result_.value)});
+    else if (backup && result_.outcome != outcome::ok)
+      backup->fail(std::move(result_.value));
+  }
+
+  process& owner_;
+  std::size_t bytes_ = 0;
+  reply result_;
+};
+
+void node::process::submit(command cmd, std::function<void(reply)> on_reply) {
+  auto from = std::make_shared<call>(*this);
+  from->on_reply = std::move(on_reply);
+  submit_command(std::move(cmd), std::move(from));
+}
+
+std::future<reply> node::process::submit(command cmd) {
+  auto from = std::make_shared<call>(*this);
+  auto future = from->promise.emplace().get_future();
+  submit_command(std::move(cmd), std::move(from));
+  return future;
+}
+
+std::future<reply> node::process::submit(actors::submission request) {
+  auto from = std::make_shared<call>(*this);
+  auto future = from->promise.emplace().get_future();
+  submit(std::move(request), std::move(from));
+  return future;
+}
+
+std::future<state_comparison> node::process::compare_states() {
+  auto from = std::make_shared<call>(*this);
+  auto future = from->comparison.emplace().get_future();
+  submit({.admin = troupe::compare_states{}}, std::move(from));
+  return future;
+}
+
+void node::process::submit_command(command cmd, std::shared_ptr<call> from) {
   actors::submission request{.command = std::move(cmd)};
   if (auto refusal = classify(request.command, request.is_read); !refusal.empty())
-    return refuse(from, std::move(refusal));
+    return from->refuse(std::move(refusal));
   submit(std::move(request), std::move(from));
 }
 
-void node::process::submit(actors::submission request, caller from) {
-  if (auto refusal = enqueue(request, from); !refusal.empty())
-    refuse(from, std::move(refusal));
+void node::process::submit(actors::submission request, std::shared_ptr<call> from) {
+  auto& waiting = *from;
+  waiting.task = request.task;
+  request.caller = std::move(from);
+  if (auto refusal = enqueue(request, waiting); !refusal.empty())
+    waiting.refuse(std::move(refusal));
 }
 
-void node::process::refuse(caller& from, std::string reason) {
-  const auto self = shared_from_this(); // the callback may destroy the node
-  reply result{outcome::no_effect, std::move(reason)};
-  if (!from.on_reply)
-    fulfil(from, std::move(result));
-  else
-    callbacks_.run_or_post(
-        [on_reply = std::move(from.on_reply), result = std::move(result)] { on_reply(result); });
-}
-
-/// Answers a caller that has no callback. A comparison gets a reply only if it has failed, and a task only if
-/// it has not begun.
-void node::process::fulfil(caller& from, reply result) {
-  if (from.promise) {
-    from.promise->set_value(std::move(result));
-  } else if (from.comparison) {
-    from.comparison->set_value({.problem = std::move(result.value)});
-  } else if (auto* const task = from.task.get(); task && task->claim()) {
-    if (task->backup)
-      return task->backup->fail(std::move(result.value));
-    // The function's destructor is the user's code, and its memory counts until that has run.
-    if (from.is_accepted) {
-      pending_bytes_ += from.bytes;
-      callbacks_.post([this, bytes = from.bytes, unused = std::exchange(task->function, nullptr)] {
-        pending_bytes_ -= bytes;
-      });
-    }
-    task->on_done(std::move(result));
-  }
+void node::process::on_answered() {
+  if (--unanswered_ > 0 || !is_destroyed_)
+    return;
+  const std::lock_guard lock(mutex_);
+  changed_.notify_all();
 }
 
 std::future<reply> node::process::backup(const std::filesystem::path& file) {
@@ -79,7 +162,7 @@ std::future<reply> node::process::backup(const std::filesystem::path& file) {
   lock.unlock();
   const auto task = std::make_shared<actors::state_task>();
   task->backup = next;
-  submit(actors::submission{.is_read = true, .task = task}, {.task = task});
+  submit({.is_read = true, .task = task}, std::make_shared<call>(*this));
   return future;
 }
 
@@ -111,23 +194,19 @@ std::string node::process::classify(const command& cmd, bool& is_read) try {
   return "is_read has thrown";
 }
 
-/// Takes the arguments, unless it returns why it refuses them.
-std::string node::process::enqueue(actors::submission& request, caller& from) {
+/// Takes the request, unless it returns why it refuses it.
+std::string node::process::enqueue(actors::submission& request, call& from) {
   const auto& cmd = request.command;
-  from.bytes = request_overhead_bytes + cmd.total_bytes() + cmd.size() * sizeof(std::string_view);
-  from.is_read = request.is_read;
+  const auto bytes = request_overhead_bytes + cmd.total_bytes() + cmd.size() * sizeof(std::string_view);
   const std::lock_guard lock(mutex_);
   if (refusal_)
     return *refusal_;
-  if (const auto pending = pending_bytes_.load();
-      pending > 0 && pending + from.bytes > options_.max_pending_bytes)
+  if (const auto pending = pending_bytes_.load(); pending > 0 && pending + bytes > options_.max_pending_bytes)
     return fmt::format("too many requests are pending: they take {} bytes, and max_pending_bytes is {}",
                        pending, options_.max_pending_bytes);
-  pending_bytes_ += from.bytes;
-  from.is_accepted = true;
-  request.ticket = ++last_ticket_;
-  request.deadline = now() + options_.timeout;
-  inbox_.emplace_back(std::move(request), std::move(from));
+  from.accept(bytes);
+  request.submitted_at = now();
+  inbox_.push_back(std::move(request));
   if (inbox_.size() == 1)
     parts_->raft_thread.wake();
   return {};
@@ -135,56 +214,20 @@ std::string node::process::enqueue(actors::submission& request, caller& from) {
 
 void node::process::take_submissions() {
   std::unique_lock lock(mutex_);
-  auto taken = std::exchange(inbox_, {});
+  auto requests = std::exchange(inbox_, {});
   lock.unlock();
-  std::vector<actors::submission> requests;
-  requests.reserve(taken.size());
-  for (auto& [request, from] : taken) {
-    callers_.emplace(request.ticket, std::move(from));
+  for (auto& request : requests)
     if (is_stopped_)
-      on_reply(request.ticket, {outcome::no_effect, "the node has stopped"});
+      request.caller->answer({outcome::no_effect, "the node has stopped"});
     else
-      requests.push_back(std::move(request));
-  }
-  if (!requests.empty())
+      parts_->runtime->accept(request);
+  if (!requests.empty() && !is_stopped_)
     parts_->runtime->submit(std::move(requests));
-}
-
-void node::process::on_reply(actors::request_ticket ticket, reply result) {
-  auto found = callers_.extract(ticket);
-  if (!found)
-    return;
-  auto& from = found.mapped();
-  if (!from.on_reply) {
-    pending_bytes_ -= from.bytes;
-    return fulfil(from, std::move(result));
-  }
-  waiting_reply_bytes_ += result.value.size();
-  due_callbacks_.emplace_back(
-      [this, bytes = from.bytes, on_reply = std::move(from.on_reply), result = std::move(result)]() mutable {
-        pending_bytes_ -= bytes;
-        waiting_reply_bytes_ -= result.value.size();
-        on_reply(std::move(result));
-      });
-}
-
-void node::process::on_comparison(actors::request_ticket ticket, state_comparison result) {
-  if (auto found = callers_.extract(ticket)) {
-    pending_bytes_ -= found.mapped().bytes;
-    found.mapped().comparison->set_value(std::move(result));
-  }
 }
 
 void node::process::before_sleep(net::loop_deputy& deputy) {
   take_submissions();
-  callbacks_.post(due_callbacks_);
   parts_->sockets->flush();
-  if (is_leaving_) {
-    const std::lock_guard lock(mutex_);
-    has_requests_ = !callers_.empty();
-    has_transferee_ = parts_->runtime->has_transferee();
-    changed_.notify_all();
-  }
   if (parts_->storage && parts_->raft_thread.actors().runnable() == 0)
     parts_->storage->run_quick_sync([&](const auto& call) { deputy.run_blocking(call); });
 }

@@ -1,7 +1,5 @@
 #include "actors/node/router/forwarder.hpp"
 
-#include "protocol/overloaded.hpp"
-
 #include <algorithm>
 #include <utility>
 
@@ -10,116 +8,112 @@ namespace troupe::actors {
 namespace {
 
 constexpr duration timeout_check_interval = std::chrono::milliseconds(100);
-constexpr duration opening_retry_interval = std::chrono::milliseconds(500);
 /// The pause between a rejection and the retransmission doubles, until a write succeeds.
-constexpr duration min_retransmit_pause = std::chrono::milliseconds(20);
+constexpr duration min_retransmit_pause = std::chrono::milliseconds(10);
 constexpr duration max_retransmit_pause = std::chrono::milliseconds(500);
+/// How long a write waits for its number in an overloaded cluster, and at a node whose disk is full.
+constexpr duration max_hopeless_wait = std::chrono::seconds(1);
 
 } // namespace
 
-void forwarder::sent_write::release(replica_id receiver) {
-  receivers.erase(std::remove(receivers.begin(), receivers.end(), receiver), receivers.end());
-}
-
 // ---- inputs
 
-void forwarder::on_leader(replica_id leader, instant now) {
+/// A leader never loses an entry that it has appended, so the writes stay sent while its term lasts.
+void forwarder::on_leader(replica_id leader, term_number term, instant now) {
   leader_ = leader;
-  retransmit_at_ = now;
+  if (leader == no_replica || std::exchange(receiver_, {leader, term}) == std::pair(leader, term))
+    return;
   pause_ = {};
+  is_draining_ = false;
+  release_up_to(UINT64_MAX, now);
 }
 
 void forwarder::on_loss(replica_id peer, instant now, std::uint64_t last_number) {
-  for (auto& [ticket, write] : writes_)
+  if (peer == receiver_.first)
+    release_up_to(last_number, now);
+}
+
+void forwarder::release_up_to(std::uint64_t last_number, instant now) {
+  for (auto& write : writes_)
     if (write.number() <= last_number)
-      write.release(peer);
-  if (peer == leader_)
-    retransmit_at_ = now;
+      may_duplicate_ |= std::exchange(write.is_sent, false);
+  may_duplicate_ |= std::exchange(is_opening_sent_, false);
+  retransmit_at_ = now;
+}
+
+void forwarder::on_rejection(replica_id peer, const write_rejected& rejection, instant now) {
+  if (peer != receiver_.first || rejection.session != session_)
+    return;
+  if (rejection.number > 0)
+    on_skipped(rejection.number, now);
+  else if (std::exchange(is_opening_sent_, false))
+    pause_before_retransmission(now);
 }
 
 /// A write cannot fail once it has its number: the later ones would wait for it for ever.
-void forwarder::on_rejection(replica_id peer, const request_id& id, instant now) {
-  const auto found = find(id);
-  if (found == writes_.end())
+void forwarder::on_skipped(std::uint64_t number, instant now) {
+  if (writes_.empty() || number < writes_.front().number() || number > last_number_)
     return;
-  found->second.release(peer);
-  if (peer != leader_)
-    return;
+  writes_[number - writes_.front().number()].is_sent = false;
   is_draining_ = true;
+  pause_before_retransmission(now);
+}
+
+void forwarder::pause_before_retransmission(instant now) {
   if (retransmit_at_ != never)
     return;
   pause_ = std::clamp(2 * pause_, min_retransmit_pause, max_retransmit_pause);
   retransmit_at_ = now + pause_;
 }
 
-void forwarder::on_message(replica_id from, node_message message, instant now) {
-  std::visit(overloaded{[&](client_ok& response) { on_reply(response); },
-                        [&](admin_reply& response) {
-                          if (const auto ticket = complete(response.id))
-                            output_.admin_results.emplace_back(*ticket, std::move(response.result));
-                        },
-                        [&](client_redirect& rejection) { on_rejection(from, rejection.id, now); },
-                        [&](client_fail& rejection) { on_rejection(from, rejection.id, now); },
-                        [&](write_skipped& rejection) { on_rejection(from, rejection.id, now); },
-                        [&](responses_lost& loss) {
-                          on_loss(from, now, loss.session == session_ ? loss.last_number : 0);
-                        },
-                        [&](current_session& response) { on_session(response.session, now); },
-                        [&](session_closed& rejection) {
-                          if (find(rejection.id) != writes_.end())
-                            state_ = session_state::replaced;
-                        },
-                        [](const auto&) {}},
-             message);
-}
-
-forwarder::write_map::iterator forwarder::find(const request_id& id) {
-  const auto found = writes_.find(ticket_of(id).value_or(0));
-  return found != writes_.end() && found->second.request.id == id ? found : writes_.end();
-}
-
-std::optional<request_ticket> forwarder::complete(const request_id& id) {
-  const auto found = find(id);
-  if (found == writes_.end())
-    return std::nullopt;
-  const auto ticket = found->first;
-  sent_bytes_ -= found->second.request.command.total_bytes();
-  writes_.erase(found);
-  pause_ = {};
-  is_draining_ &= !writes_.empty();
-  return ticket >= first_awaited_ ? std::optional(ticket) : std::nullopt;
-}
-
-void forwarder::on_reply(client_ok& response) {
-  if (const auto ticket = complete(response.id))
-    output_.replies.emplace_back(
-        *ticket, response.result
-                     ? reply{outcome::ok, std::move(*response.result)}
-                     : reply{outcome::unknown, "the command was executed, but its reply exceeds 32 MiB"});
-}
-
-void forwarder::on_session(session_id current, instant now) {
-  if (state_ != session_state::opening || current == replaces_)
+void forwarder::on_executed(replica_id member, const writes_executed& progress, instant now) {
+  if (progress.session != session_)
     return;
-  if (current == session_)
+  window_.on_executed(member, progress, now);
+  for (; member == self_ && !writes_.empty() && writes_.front().number() <= progress.number;
+       writes_.pop_front()) {
+    timed_out_ -= timed_out_ > 0 ? 1 : 0;
+    pause_ = {};
+  }
+  is_draining_ &= !writes_.empty();
+}
+
+/// The openings of earlier starts show which session to replace. Only its own makes this node ask again, or a
+/// replay of the log would add an entry for each of them.
+void forwarder::on_session(const current_session& report, instant now) {
+  if (report.session == session_ && state_ == session_state::opening) {
     state_ = session_state::open;
-  else
-    replaces_ = current;
-  retransmit_at_ = now;
+    is_opening_sent_ = may_duplicate_ = false;
+    catch_up_.reset();
+    retransmit_at_ = never;
+  } else if (report.session != session_ && state_ == session_state::open) {
+    state_ = session_state::replaced;
+  } else if (state_ == session_state::opening) {
+    replaces_ = report.session;
+    if (report.is_answer && std::exchange(is_opening_sent_, false))
+      retransmit_at_ = now;
+  }
+}
+
+void forwarder::on_conditions(const node_conditions& conditions, instant now) {
+  window_.set_voters(conditions.voters, conditions.quorum, now);
+  disk_full_since_ = conditions.is_disk_full ? std::min(disk_full_since_, now) : never;
 }
 
 // ---- outputs
 
-forwarder::output forwarder::poll(instant now, bool may_begin) {
+forwarder::output forwarder::poll(const situation& node) {
+  const auto now = node.now;
   if (now >= check_at_) {
     check_at_ = never;
     expire(now);
   }
   if (leader_ != no_replica && now >= retransmit_at_)
-    retransmit(now);
-  if (leader_ != no_replica && retransmit_at_ == never && is_open() && !is_draining_ && may_begin)
-    send_queued();
-  if (check_at_ == never && !(queued_.empty() && writes_.empty()))
+    retransmit(node);
+  if (leader_ != no_replica && retransmit_at_ == never && is_open() && !is_draining_ && node.may_begin &&
+      disk_full_since_ == never)
+    number_queued(now);
+  if (check_at_ == never && (!queued_.empty() || timed_out_ < writes_.size()))
     check_at_ = now + timeout_check_interval;
   return std::exchange(output_, {});
 }
@@ -129,46 +123,94 @@ instant forwarder::next_deadline() const {
 }
 
 void forwarder::expire(instant now) {
-  const auto* const reason = timeout_reason(leader_);
-  for (auto write = writes_.lower_bound(first_awaited_);
-       write != writes_.end() && write->second.deadline <= now; ++write) {
-    output_.replies.emplace_back(write->first, reply{outcome::unknown, reason});
-    first_awaited_ = write->first + 1;
-  }
-  for (; !queued_.empty() && queued_.front().deadline <= now; queued_.pop_front())
-    output_.replies.emplace_back(queued_.front().ticket, reply{outcome::no_effect, reason});
+  const auto* const reason = leader_ == no_replica ? timeout_reason(leader_)
+                             : is_open()           ? "timed out: this node has not applied the write in time"
+                                                   : "timed out: this node has not caught up with the log";
+  for (; timed_out_ < writes_.size() && writes_[timed_out_].deadline <= now; ++timed_out_)
+    output_.failures.push_back(
+        {writes_[timed_out_].ticket, writes_[timed_out_].caller, {outcome::unknown, reason}});
+  while (!queued_.empty() && disk_full_since_ != never &&
+         now >= std::max(disk_full_since_, queued_.front().submitted_at) + max_hopeless_wait)
+    refuse_first("the disk of this node is full");
+  while (!queued_.empty() && queued_.front().deadline <= now)
+    refuse_first(reason);
 }
 
-void forwarder::retransmit(instant now) {
-  if (state_ == session_state::opening) {
-    output_.opening = open_session{self_, session_, replaces_};
-    retransmit_at_ = now + opening_retry_interval;
-    return;
+/// A node cannot see which of its writes are in the log until it has applied them. So that it does not fill
+/// the log with copies, it first applies what is committed. If nothing was committed in the last term in
+/// which it has sent copies, it also waits for this term's first commit.
+bool forwarder::may_send_copies(const situation& node) {
+  if (!catch_up_)
+    catch_up_ = {node.now, copies_.term != receiver_.second && copies_.commit == node.commit ? node.commit + 1
+                                                                                             : node.commit};
+  if (node.applied < catch_up_->index) {
+    retransmit_at_ = node.now + std::clamp<duration>((node.now - catch_up_->since) / 4,
+                                                     std::chrono::milliseconds(1), timeout_check_interval);
+    return false;
   }
+  catch_up_.reset();
+  copies_ = {receiver_.second, node.commit};
+  return true;
+}
+
+void forwarder::retransmit(const situation& node) {
   retransmit_at_ = never;
-  for (auto& [ticket, write] : writes_)
-    if (std::ranges::count(write.receivers, leader_) == 0)
+  if (may_duplicate_ && !may_send_copies(node))
+    return;
+  if (std::exchange(may_duplicate_, false))
+    window_.on_resent(node.now);
+  if (state_ == session_state::opening && !std::exchange(is_opening_sent_, true))
+    output_.requests.emplace_back(open_session{self_, session_, replaces_});
+  for (auto& write : writes_)
+    if (!write.is_sent)
       send(write);
 }
 
-void forwarder::send_queued() {
-  for (; !queued_.empty() && writes_.size() < window_requests && sent_bytes_ < window_bytes;
-       queued_.pop_front()) {
+void forwarder::number_queued(instant now) {
+  while (!queued_.empty() && window_.has_room(now)) {
     auto& next = queued_.front();
-    sent_bytes_ += next.command.total_bytes();
-    node_request request{std::move(next.id),
-                         std::move(next.command),
-                         write_sequence{session_, ++last_number_},
-                         {std::move(next.admin)}};
-    send(writes_.emplace_hint(writes_.end(), next.ticket, sent_write{std::move(request), next.deadline})
-             ->second);
+    if (must_refuse(next, now)) {
+      refuse_first("the cluster is overloaded: the write could not have been executed in time");
+      continue;
+    }
+    window_.on_sent(next.command.total_bytes(), now);
+    awaited_.push_back({++last_number_, next.ticket, next.caller});
+    send(writes_.emplace_back(numbered_write{{std::move(next.id),
+                                              std::move(next.command),
+                                              write_sequence{session_, last_number_},
+                                              {std::move(next.admin)}},
+                                             next.ticket,
+                                             std::move(next.caller),
+                                             next.deadline}));
+    queued_.pop_front();
   }
 }
 
-void forwarder::send(sent_write& write) {
-  write.receivers.push_back(leader_);
-  write.request.sequence->acknowledged = writes_.begin()->second.number() - 1;
-  output_.requests.push_back(write.request);
+/// A queue whose first write can no longer finish behind a backlog shows that the load is no burst. The queue
+/// is then kept short, so that it ends with the load. A write that has hardly waited always gets its chance,
+/// in case the estimate is wrong.
+bool forwarder::must_refuse(const submission& write, instant now) {
+  const auto waited = now - write.submitted_at;
+  if (waited <= std::min((write.deadline - write.submitted_at) / 10, max_hopeless_wait))
+    return false;
+  const auto expected = window_.expected_time(write.command.total_bytes());
+  const bool is_late = now + expected + expected / 4 >= write.deadline;
+  const bool is_shed = now < overloaded_until_ && waited > max_hopeless_wait;
+  if ((is_late || is_shed) && expected >= write_window::max_backlog / 2)
+    overloaded_until_ = now + 2 * std::max(expected, max_hopeless_wait);
+  return is_late || is_shed;
+}
+
+void forwarder::refuse_first(const char* reason) {
+  auto& first = queued_.front();
+  output_.failures.push_back({first.ticket, std::move(first.caller), {outcome::no_effect, reason}});
+  queued_.pop_front();
+}
+
+void forwarder::send(numbered_write& write) {
+  write.is_sent = true;
+  write.request.sequence->acknowledged = writes_.front().number() - 1;
+  output_.requests.emplace_back(write.request);
 }
 
 } // namespace troupe::actors

@@ -1,51 +1,53 @@
 #pragma once
-// Gets the writes that are submitted at a node to the leader, and their replies back. It has no clock and no
-// socket, so a real node and the in-process cluster run the same code.
+// Numbers the writes that are submitted at a node, and gets them into the leader's log. It has no clock and
+// no socket.
 
-#include "actors/node/submission.hpp"
-
-#include <boost/container/small_vector.hpp>
+#include "actors/node/messages.hpp"
+#include "actors/node/router/write_window.hpp"
 
 #include <deque>
-#include <map>
 #include <vector>
 
 namespace troupe::actors {
 
-/// Follows the leader that its own Raft knows. A node that has been sent a write owes a response, so the
-/// forwarder sends it there again only after a rejection, or after a loss that it has been told of. The
+/// Follows the leader that its own Raft knows, and keeps each write until its own node has executed it. It
+/// sends a write again only in a new term, after a rejection, or after a loss that it has been told of. The
 /// sessions in the replicated state drop the duplicates. Call `poll` after any other function.
 class forwarder {
  public:
-  /// The limits on writes without a reply. Later ones wait here, which bounds the leader's queues.
-  static constexpr std::size_t window_requests = 4'096;
-  static constexpr std::size_t window_bytes = 16 << 20;
-
+  /// What `poll` must know of the rest of the node.
+  struct situation {
+    instant now;
+    bool may_begin = true; ///< false holds back the writes that have no number yet
+    log_index commit = {}, applied = {};
+  };
   struct output {
-    std::vector<node_request> requests;  ///< for the leader, in order
-    std::optional<open_session> opening; ///< for the leader
-    std::vector<std::pair<request_ticket, reply>> replies;
-    std::vector<std::pair<request_ticket, admin_result>> admin_results;
+    std::vector<router_message> requests; ///< for the leader, in order
+    std::vector<failed_request> failures;
   };
 
-  forwarder(replica_id self, session_id session) : self_(self), session_(session) {}
+  forwarder(replica_id self, session_id session) : self_(self), session_(session), window_(self) {}
 
   void submit(submission write) { queued_.push_back(std::move(write)); }
-  /// Call for each change of the role, the term or the leader.
+  /// Call for each change of the term or the leader.
   /// @param leader  `no_replica` if there is none
-  void on_leader(replica_id leader, instant now);
-  /// The peer may not have got the writes up to this number, or its responses to them may be lost.
+  void on_leader(replica_id leader, term_number term, instant now);
+  /// The peer may not have got the writes up to this number, or its rejections of them may be lost.
   void on_loss(replica_id peer, instant now, std::uint64_t last_number = UINT64_MAX);
-  /// The peer has not taken this write, or it could not be sent.
-  void on_rejection(replica_id peer, const request_id& id, instant now);
-  /// Takes the response of any node. It ignores those to earlier starts, and other messages.
-  void on_message(replica_id from, node_message message, instant now);
+  void on_rejection(replica_id peer, const write_rejected& rejection, instant now);
+  /// The write was committed, but it was not its turn.
+  void on_skipped(std::uint64_t number, instant now);
+  /// Takes the progress of any member, also of this one.
+  void on_executed(replica_id member, const writes_executed& progress, instant now);
+  void on_session(const current_session& report, instant now);
+  void on_conditions(const node_conditions& conditions, instant now);
 
   /// Returns what is due.
-  /// @param may_begin  false holds back the writes that have not been sent yet
-  output poll(instant now, bool may_begin = true);
+  output poll(const situation& node);
   /// When to call `poll` again; `never` if nothing is pending.
   instant next_deadline() const;
+  /// Returns the writes that have been numbered since the last call.
+  std::vector<awaited_write> take_awaited() { return std::exchange(awaited_, {}); }
 
   /// Whether the session is committed, so that writes can be sent.
   bool is_open() const { return state_ == session_state::open; }
@@ -54,45 +56,61 @@ class forwarder {
 
  private:
   enum class session_state { opening, open, replaced };
-  struct sent_write {
+  struct numbered_write {
     node_request request;
+    request_ticket ticket;
+    caller_ptr caller;
     instant deadline;
-    boost::container::small_vector<replica_id, 2> receivers{}; ///< those that owe a response
+    bool is_sent = false; ///< a copy is in the leader's log, or on its way there
 
     std::uint64_t number() const { return request.sequence->number; }
-    void release(replica_id receiver);
   };
-  using write_map = std::map<request_ticket, sent_write>;
 
-  write_map::iterator find(const request_id& id);
-  /// Forgets the write. Returns its ticket if the caller still waits for the reply.
-  std::optional<request_ticket> complete(const request_id& id);
-  void on_reply(client_ok& response);
-  void on_session(session_id current, instant now);
+  struct catch_up {
+    instant since;
+    log_index index;
+  };
+  struct sent_copies {
+    term_number term;
+    std::optional<log_index> commit;
+  };
+
+  void release_up_to(std::uint64_t last_number, instant now);
+  void pause_before_retransmission(instant now);
 
   void expire(instant now);
-  void retransmit(instant now);
-  void send_queued();
-  void send(sent_write& write);
+  bool may_send_copies(const situation& node);
+  void retransmit(const situation& node);
+  void number_queued(instant now);
+  bool must_refuse(const submission& write, instant now);
+  void refuse_first(const char* reason);
+  void send(numbered_write& write);
 
   replica_id self_;
   session_id session_;
   session_id replaces_;
   session_state state_ = session_state::opening;
+  bool is_opening_sent_ = false;
   replica_id leader_ = no_replica;
+  std::pair<replica_id, term_number> receiver_{no_replica, {}}; ///< the last leader, with its term
 
-  std::deque<submission> queued_; ///< not sent yet, so these can still fail without effect
-  write_map writes_;              ///< also those that have timed out, because later ones wait for them
-  std::size_t sent_bytes_ = 0;
+  std::deque<submission> queued_;     ///< without a number, so these can still fail without effect
+  std::deque<numbered_write> writes_; ///< also those that have timed out, because later ones wait for them
+  std::size_t timed_out_ = 0;         ///< the callers of so many at the front of `writes_` have been told
   std::uint64_t last_number_ = 0;
-  request_ticket first_awaited_ = 0; ///< the callers of earlier writes have been told `unknown`
+  std::vector<awaited_write> awaited_;
+  write_window window_;
+  instant overloaded_until_;
+  instant disk_full_since_ = never;
+
   /// After a rejection, the writes behind it are rejected too. So no new one is sent until all are complete.
   bool is_draining_ = false;
-
-  instant retransmit_at_ =
-      never;                 ///< until then, nothing is sent. While the session opens: when to ask for it
-  instant check_at_ = never; ///< for timeouts
-  duration pause_{0};        ///< after the last rejection
+  bool may_duplicate_ = false;       ///< the writes that are to be sent again may be in the log already
+  std::optional<catch_up> catch_up_; ///< before they are
+  sent_copies copies_;               ///< the last time that they were
+  instant retransmit_at_ = never;    ///< until then, nothing is sent
+  instant check_at_ = never;         ///< for timeouts
+  duration pause_{0};                ///< before the last retransmission
   output output_;
 };
 

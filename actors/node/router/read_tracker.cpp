@@ -9,15 +9,6 @@ namespace {
 
 constexpr duration index_retry_pause = std::chrono::milliseconds(20);
 
-reply reply_to_read(client_reply& message) {
-  if (auto* const failure = std::get_if<client_fail>(&message))
-    return {outcome::no_effect, std::move(failure->reason)};
-  auto& result = std::get<client_ok>(message).result.value();
-  if (result.size() > max_node_payload_bytes)
-    return {outcome::no_effect, "the command was executed, but its reply exceeds 32 MiB"};
-  return {outcome::ok, std::move(result)};
-}
-
 } // namespace
 
 void read_tracker::on_leader(replica_id leader, term_number term) {
@@ -33,63 +24,60 @@ void read_tracker::on_loss(replica_id peer) {
   request_at_ = {};
 }
 
-/// A read that was submitted after the request could miss a write that was acknowledged in between.
+/// A read that was submitted after the request could miss a write that was acknowledged in between. It waits
+/// for a recent entry for only half of its remaining time, so that it does not fail if none can commit.
 void read_tracker::on_index(const read_index_response& response, instant now) {
   if (!covered_ || response.session != session_ || response.number != last_number_)
     return;
   if (!response.index)
     request_at_ = now + index_retry_pause;
   for (; response.index && !unindexed_.empty() && unindexed_.front().ticket <= *covered_;
-       unindexed_.pop_front())
-    indexed_.emplace_back(std::move(unindexed_.front()), *response.index);
+       unindexed_.pop_front()) {
+    auto& read = indexed_.emplace_back(indexed_read{std::move(unindexed_.front()), *response.index});
+    read.min_time = read.request.task ? wall_time{} : response.min_time;
+    read.patient_until = now + (read.request.deadline - now) / 2;
+  }
   covered_.reset();
 }
 
-/// The router returns the reads in order.
-bool read_tracker::on_reply(client_reply& message) {
-  if (running_.empty() || std::visit([&](const auto& any) { return any.id != running_.front().id; }, message))
-    return false;
-  if (timed_out_ > 0)
-    --timed_out_;
-  else
-    output_.replies.emplace_back(running_.front().ticket, reply_to_read(message));
-  running_bytes_ -= running_.front().bytes;
-  running_.pop_front();
-  return true;
+void read_tracker::on_finished(std::size_t count) {
+  timed_out_ -= std::min(timed_out_, count);
+  for (; count > 0; --count, running_.pop_front())
+    running_bytes_ -= running_.front().bytes;
 }
 
 read_tracker::output read_tracker::poll(instant now, bool may_begin) {
-  expire(now);
+  output due;
+  expire(now, due.failures);
   if (needs_request() && now >= request_at_) {
     covered_ = unindexed_.back().ticket;
-    output_.request = {session_, ++last_number_, term_};
+    due.request = {session_, ++last_number_, term_,
+                   std::ranges::any_of(unindexed_, [](const submission& read) { return !read.task; })};
   }
   for (; may_begin && !indexed_.empty() && running_.size() < window_requests && running_bytes_ < window_bytes;
        indexed_.pop_front()) {
-    auto& [read, index] = indexed_.front();
-    running_.push_back({read.ticket, read.id, read.deadline, read.command.total_bytes()});
+    const auto& read = due.reads.emplace_back(std::move(indexed_.front())).request;
+    running_.push_back({read.caller, read.deadline, read.command.total_bytes()});
     running_bytes_ += running_.back().bytes;
-    output_.reads.push_back(
-        {std::move(read.id), std::move(read.command), index, read.deadline, std::move(read.task)});
   }
-  return std::exchange(output_, {});
+  return due;
 }
 
-void read_tracker::expire(instant now) {
-  const auto fail = [this](request_ticket ticket, const char* reason) {
-    output_.replies.emplace_back(ticket, reply{outcome::no_effect, reason});
+void read_tracker::expire(instant now, std::vector<failed_request>& failures) {
+  const auto fail = [&](caller_ptr& waiting, const char* reason) {
+    failures.push_back({0, std::move(waiting), {outcome::no_effect, reason}});
   };
   for (; timed_out_ < running_.size() && running_[timed_out_].deadline <= now; ++timed_out_)
-    fail(running_[timed_out_].ticket, late_read_reason);
-  for (; !indexed_.empty() && indexed_.front().first.deadline <= now; indexed_.pop_front())
-    fail(indexed_.front().first.ticket, late_read_reason);
+    fail(running_[timed_out_].caller, late_read_reason);
+  for (; !indexed_.empty() && indexed_.front().request.deadline <= now; indexed_.pop_front())
+    fail(indexed_.front().request.caller, late_read_reason);
   for (; !unindexed_.empty() && unindexed_.front().deadline <= now; unindexed_.pop_front())
-    fail(unindexed_.front().ticket, timeout_reason(leader_));
+    fail(unindexed_.front().caller, timeout_reason(leader_));
 }
 
 instant read_tracker::next_deadline() const {
   const auto timeout = timed_out_ < running_.size() ? running_[timed_out_].deadline
-                       : !indexed_.empty()          ? indexed_.front().first.deadline
+                       : !indexed_.empty()          ? indexed_.front().request.deadline
                        : !unindexed_.empty()        ? unindexed_.front().deadline
                                                     : never;
   return needs_request() ? std::min(timeout, request_at_) : timeout;

@@ -26,11 +26,9 @@ std::vector<std::string> find_differing(const std::map<std::string, std::uint64_
 
 } // namespace
 
-bool admin_requests::on_failure(request_ticket ticket, reply& failure) {
-  const auto found = pending_.find(ticket);
-  if (found != pending_.end())
+void admin_requests::on_failure(request_ticket ticket, reply failure) {
+  if (const auto found = pending_.find(ticket); found != pending_.end() && !found->second.result)
     found->second.failure = std::move(failure);
-  return found != pending_.end();
 }
 
 void admin_requests::on_result(request_ticket ticket, admin_result result) {
@@ -55,21 +53,18 @@ void admin_requests::on_own_removal(std::string_view own_name) {
       pending.has_left = removal->name == own_name;
 }
 
-admin_requests::output admin_requests::poll(instant now, const node_members& members,
-                                            const std::string& own_name) {
-  output due;
+void admin_requests::poll(instant now, const node_members& members, const std::string& own_name) {
   std::erase_if(pending_, [&](const auto& item) {
-    const auto& [ticket, pending] = item;
-    const auto complete = [at = ticket](auto& results, auto result) {
-      if (result)
-        results.emplace_back(at, std::move(*result));
-      return result.has_value();
-    };
-    return get_if<remove_member>(pending.request.admin)
-               ? complete(due.removals, finish_removal(pending, now, members))
-               : complete(due.comparisons, finish_comparison(pending, now, members, own_name));
+    const auto& pending = item.second;
+    auto& waiting = *pending.request.caller;
+    if (get_if<remove_member>(pending.request.admin)) {
+      if (auto result = finish_removal(pending, now, members))
+        waiting.answer(std::move(*result));
+    } else if (auto result = finish_comparison(pending, now, members, own_name); result && waiting.claim()) {
+      waiting.deliver_comparison(std::move(*result));
+    }
+    return waiting.is_claimed();
   });
-  return due;
 }
 
 /// The caller may switch the machine off as soon as it is told `ok`, so the quorum must not need it any more.

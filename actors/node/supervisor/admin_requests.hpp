@@ -11,23 +11,17 @@ namespace troupe::actors {
 /// It has no clock and no socket. Call `poll` after any other function, and once per second.
 class admin_requests {
  public:
-  struct output {
-    std::vector<std::pair<request_ticket, reply>> removals;
-    std::vector<std::pair<request_ticket, state_comparison>> comparisons;
-  };
-
-  bool empty() const { return pending_.empty(); }
   void add(const submission& request) { pending_.insert_or_assign(request.ticket, pending_request{request}); }
-  /// Takes a reply that says why there is no result. Returns false if the ticket is not that of an operation.
-  bool on_failure(request_ticket ticket, reply& failure);
+  /// Takes a reply that says why there is no result.
+  void on_failure(request_ticket ticket, reply failure);
   void on_result(request_ticket ticket, admin_result result);
   /// @param member  the sender's name
   void on_hash(const std::string& member, const state_hash& hash);
   /// This node is about to stop, because it has left the cluster. The reply to its own removal may be late.
   void on_own_removal(std::string_view own_name);
 
-  /// Returns the requests that are complete, or whose time is up.
-  output poll(instant now, const node_members& members, const std::string& own_name);
+  /// Answers the requests that are complete, or whose time is up.
+  void poll(instant now, const node_members& members, const std::string& own_name);
 
  private:
   struct pending_request {

@@ -6,7 +6,7 @@ namespace troupe::actors {
 
 /// A node that has just been admitted may not know its id yet.
 bool admission::is_running(const node_member& member) const {
-  const auto* const sender = peers_.heard_from(member.endpoint());
+  const auto sender = peers_.at(member.endpoint()).heard;
   return sender && (sender->id == member.id || members_.find_joiner(sender->directory, member.endpoint()));
 }
 
@@ -18,12 +18,12 @@ void admission::check() {
 }
 
 bool admission::is_reachable(const node_member& member) const {
-  const auto* const receiver = peers_.reached_at(member.endpoint());
+  const auto receiver = peers_.at(member.endpoint()).reached;
   return receiver && receiver->id == member.id && is_running(member);
 }
 
 bool admission::is_responsive(const node_member& member) const {
-  return is_reachable(member) && peers_.is_responsive(member.endpoint());
+  return is_reachable(member) && peers_.at(member.endpoint()).is_responsive;
 }
 
 std::vector<replica_id> admission::reachable_members(replica_id self) const {
@@ -50,7 +50,7 @@ bool admission::others_are_quorum(replica_id self) const {
 std::string admission::describe_conflict() const {
   if (is_lone_founder())
     for (const auto& listed : identity_.listed)
-      if (peers_.is_in_other_cluster(listed))
+      if (peers_.at(listed).is_in_other_cluster)
         return fmt::format(
             "{0} at {1} belongs to another cluster than {2}. Decide which one has the data to keep. "
             "Then start the other node with an empty directory, so that it joins. To keep both "
@@ -71,9 +71,9 @@ std::string admission::refusal_of_leader(const endpoint& sender, cluster::direct
     return conflict;
   if (const auto problem = members_.join_problem(sender.name); !problem.empty())
     return std::string(problem);
-  if (const auto* const reached = peers_.reached_at(sender); !reached || reached->directory != directory)
+  if (const auto reached = peers_.at(sender).reached; !reached || reached->directory != directory)
     return fmt::format("its leader cannot reach this node at that node's own address, {}: {}", sender.address,
-                       reached ? "another directory of that name answers there" : peers_.failure(sender));
+                       reached ? "another directory of that name answers there" : peers_.at(sender).failure);
   const auto* const namesake = members_.find(sender.name);
   if (!namesake || namesake->address == sender.address)
     return {};

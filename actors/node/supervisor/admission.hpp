@@ -2,7 +2,10 @@
 // How a member answers an empty directory that asks to join. It stores no request: the leader proposes the
 // join, every member reports what is committed so far, and the joining node asks again.
 
-#include "actors/node/network/peer_connections.hpp"
+#include "actors/node/directory/founding.hpp"
+#include "actors/node/network/connection_table.hpp"
+
+#include <map>
 
 namespace troupe::actors {
 
@@ -17,7 +20,7 @@ class admission {
   };
 
   /// All arguments must outlive this object.
-  admission(const node_identity& identity, const node_members& members, const peer_connections& peers)
+  admission(const node_identity& identity, const node_members& members, const connection_table& peers)
       : identity_(identity), members_(members), peers_(peers) {}
 
   /// Call once per second. It counts checks instead of time, so that a pause of this node silences no other.
@@ -47,7 +50,7 @@ class admission {
 
   const node_identity& identity_;
   const node_members& members_;
-  const peer_connections& peers_;
+  const connection_table& peers_;
   std::map<replica_id, unsigned> silent_checks_;
 };
 

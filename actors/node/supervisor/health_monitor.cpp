@@ -64,7 +64,7 @@ health_monitor::verdict health_monitor::check(const observation& own, instant no
                      own.call_time >= max_fit_call_time || result.health.is_disk_hung;
   fitness.are_successors_ahead = lags;
   choose_successors(fitness, reached);
-  // The entry of a node's start needs the leader's router, which may itself be replaying.
+  // After a restart of all members, the entry of a node's start needs a leader first.
   const bool has_caught_up = !peers_.empty() && std::ranges::all_of(peers_, [&](const auto& other) {
     return progress_of(other.second.report) <= reached;
   });

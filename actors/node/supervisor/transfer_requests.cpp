@@ -1,5 +1,8 @@
 #include "actors/node/supervisor/transfer_requests.hpp"
 
+#include "actors/node/problems.hpp"
+#include "protocol/quote.hpp"
+
 #include <utility>
 
 namespace troupe::actors {
@@ -10,9 +13,20 @@ namespace {
 /// The time alone could pass in a pause, in which that view does not improve.
 constexpr duration transfer_retry_time = std::chrono::seconds(1);
 constexpr int min_transfer_refusals = 4;
-constexpr duration transfer_retry_pause = std::chrono::milliseconds(100);
+constexpr duration transfer_retry_pause = std::chrono::milliseconds(200);
 /// A leader gives up a transfer silently. After this long, it is asked again, and then says what is wrong.
 constexpr duration transfer_attempt_time = std::chrono::seconds(3);
+
+std::string transferee_problem(const node_member& member, const node_view& leader, const admission& reach) {
+  const auto report = leader.health.reports.find(member.id);
+  if (!leader.members.configuration().is_voter(member.id))
+    return member.name + " is a learner";
+  if (!reach.is_responsive(member) || report == leader.health.reports.end())
+    return "the leader cannot reach " + member.name;
+  if (!report->second.is_fit)
+    return member.name + " is not fit to lead, because it starts, lags, hangs, has a full disk or shuts down";
+  return {};
+}
 
 } // namespace
 
@@ -55,23 +69,49 @@ std::optional<reply> transfer_requests::result_of(const pending_transfer& transf
                leader.empty() ? timeout_reason(no_replica) : "timed out: the leader is still " + leader};
 }
 
-transfer_requests::output transfer_requests::poll(const std::string& leader, term_number term, instant now) {
-  output due;
+void transfer_requests::answer_finished(const std::string& leader, instant now) {
+  std::erase_if(pending_, [&](const auto& item) {
+    if (auto result = result_of(item.second, leader, now))
+      item.second.caller->answer(std::move(*result));
+    return item.second.caller->is_claimed();
+  });
+}
+
+std::vector<transfer_request> transfer_requests::poll(const std::string& leader, term_number term,
+                                                      instant now) {
+  answer_finished(leader, now);
+  std::vector<transfer_request> due;
   for (auto& [ticket, transfer] : pending_) {
-    if (auto result = result_of(transfer, leader, now)) {
-      due.replies.emplace_back(ticket, std::move(*result));
-    } else if (!leader.empty() && (now >= transfer.ask_at ||
-                                   (transfer.asked_in != term_number{} && transfer.asked_in != term))) {
-      transfer.ask_at = now + transfer_attempt_time;
-      transfer.may_have_begun |= std::exchange(transfer.asked_in, term) != term_number{};
-      if (transfer.first_leader.empty())
-        transfer.first_leader = leader;
-      due.requests.push_back({ticket, transfer.to, term});
-    }
+    const bool has_new_term = transfer.asked_in != term_number{} && transfer.asked_in != term;
+    if (leader.empty() || (now < transfer.ask_at && !has_new_term))
+      continue;
+    transfer.ask_at = now + transfer_attempt_time;
+    transfer.may_have_begun |= std::exchange(transfer.asked_in, term) != term_number{};
+    if (transfer.first_leader.empty())
+      transfer.first_leader = leader;
+    due.push_back({ticket, transfer.to, term});
   }
-  for (const auto& [ticket, result] : due.replies)
-    pending_.erase(ticket);
   return due;
+}
+
+transfer_declined check_transfer(const std::string& name, const node_view& leader, const admission& reach) {
+  transfer_declined result;
+  if (name.empty()) {
+    for (const auto& member : leader.members.members()) {
+      const auto problem = member.id == leader.self ? "" : transferee_problem(member, leader, reach);
+      if (member.id != leader.self && problem.empty())
+        return {};
+      add_problem(result.reason, problem);
+    }
+    result.is_permanent = result.reason.empty();
+    result.reason = "no other member can lead: " + (result.is_permanent ? "there is none" : result.reason);
+  } else if (const auto* const member = leader.members.find(name); !member) {
+    result.is_permanent = leader.has_started(); // until then, the table may be outdated
+    result.reason = fmt::format("no member is named {}", quote(name));
+  } else if (member->id != leader.self) {
+    result.reason = transferee_problem(*member, leader, reach);
+  }
+  return result;
 }
 
 } // namespace troupe::actors

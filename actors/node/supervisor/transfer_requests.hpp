@@ -2,7 +2,8 @@
 // Completes a node's calls of `transfer_leadership`. The leader decides, and the caller's node waits until it
 // knows the next leader.
 
-#include "actors/node/submission.hpp"
+#include "actors/node/supervisor/admission.hpp"
+#include "actors/node/supervisor/node_view.hpp"
 
 #include <map>
 
@@ -12,23 +13,21 @@ namespace troupe::actors {
 /// times per second.
 class transfer_requests {
  public:
-  struct output {
-    std::vector<transfer_request> requests; ///< for the leader
-    std::vector<std::pair<request_ticket, reply>> replies;
-  };
-
-  bool empty() const { return pending_.empty(); }
   void add(const submission& call) {
-    pending_.emplace(call.ticket, pending_transfer{call.transferee.value(), call.deadline});
+    pending_.emplace(call.ticket, pending_transfer{call.caller, call.transferee.value(), call.deadline});
   }
   void on_declined(const transfer_declined& response, instant now);
   /// The requests to the leader, or its responses, may have been lost.
   void on_loss();
+  /// Answers the calls that are complete, or whose time is up.
   /// @param leader  its name; empty if this node knows none
-  output poll(const std::string& leader, term_number term, instant now);
+  void answer_finished(const std::string& leader, instant now);
+  /// Does the same, and returns the requests for the leader.
+  std::vector<transfer_request> poll(const std::string& leader, term_number term, instant now);
 
  private:
   struct pending_transfer {
+    caller_ptr caller;
     std::string to;
     instant deadline;
     std::string first_leader{}; ///< that was asked
@@ -46,5 +45,9 @@ class transfer_requests {
 
   std::map<request_ticket, pending_transfer> pending_;
 };
+
+/// The leader's verdict on a transfer. The reason is empty if the member may lead.
+/// @param name  if it is empty, Raft chooses among those that may
+transfer_declined check_transfer(const std::string& name, const node_view& leader, const admission& reach);
 
 } // namespace troupe::actors

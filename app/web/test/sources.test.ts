@@ -182,8 +182,8 @@ test("explain follows a write from a follower's submit through the leader and ba
   const [, follower, mid] = /"id":\{"client":"(\w+)","MID":"([\w-]+)"\},"command":\["SET"/.exec(read(nodeFiles()[0]))!;
   for (const files of ["node.0*", onOtherMachines()]) {
     const explained = shell(`troupe-trace explain --verbose ${mid} ${files}`);
-    const [, leader] = /(\w{4})\/network +send_reply reply={type=client_ok/.exec(explained)!;
-    const steps = [`${follower}/network +submitted`, `${leader}/network +from_node`, `${leader}/router +committed`, `${follower}/network +from_node`];
+    const [, leader] = /(\w{4})\/raft +propose /.exec(explained)!;
+    const steps = [`${follower}/router +submitted`, `${leader}/network +from_node`, `${leader}/raft +propose`, `${follower}/router +committed`, `${follower}/caller +send_reply`];
     assert.notEqual(leader, follower);
     assert.match(explained, new RegExp(`causal path to client_ok.*${steps.join(".*")}`, "s"));
   }

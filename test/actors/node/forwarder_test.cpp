@@ -5,6 +5,7 @@
 namespace troupe::test::forwarder_test {
 
 using namespace std::chrono_literals;
+using actors::write_window;
 
 namespace {
 
@@ -14,35 +15,38 @@ constexpr session_id session{77};
 struct forwarder_fixture {
   /// Opens the session.
   forwarder_fixture() {
-    subject.on_leader(first_leader, now);
-    subject.on_message(first_leader, current_session{session}, now);
-    subject.poll(now);
+    subject.on_leader(first_leader, {1}, now);
+    subject.on_session({session, true}, now);
+    poll();
   }
-  static request_id id_of(actors::request_ticket ticket) {
-    return actors::make_request_id(own, session, ticket);
-  }
-  void submit(std::size_t bytes = 1) {
-    ++last_ticket;
-    subject.submit({last_ticket, {std::string(bytes, 'x')}, false, now + 10s, id_of(last_ticket)});
+  void submit(std::size_t count = 1, std::size_t bytes = 1) {
+    for (; count > 0; --count)
+      subject.submit({.command = {std::string(bytes, 'x')},
+                      .submitted_at = now,
+                      .ticket = ++last_ticket,
+                      .deadline = now + 10s});
   }
   /// What is due after the delay: "w3/1" is write 3, which acknowledges the replies up to 1.
-  /// "2:ok" is the reply for ticket 2.
+  /// "2:unknown" is the failure of ticket 2.
   std::string poll(duration delay = {}) {
     now = now + delay;
-    const auto due = subject.poll(now);
+    const auto due = subject.poll({now, true, commit, applied});
     std::string text;
-    for (const auto& request : due.requests)
-      text += " w" + std::to_string(request.sequence->number) + '/' +
-              std::to_string(request.sequence->acknowledged);
-    for (const auto& [ticket, result] : due.replies)
-      text += ' ' + std::to_string(ticket) + ':' + std::string(to_string(result.outcome));
+    for (const auto& message : due.requests) {
+      const auto& sequence = std::get<node_request>(message).sequence.value();
+      text += " w" + std::to_string(sequence.number) + '/' + std::to_string(sequence.acknowledged);
+    }
+    for (const auto& failure : due.failures)
+      text += ' ' + std::to_string(failure.ticket) + ':' + std::string(to_string(failure.result.outcome));
     return text.erase(0, 1);
   }
-  void answer(actors::request_ticket ticket) {
-    subject.on_message(first_leader, client_ok{id_of(ticket), "done"}, now);
+  std::size_t count_sent() { return subject.poll({now}).requests.size(); }
+  void execute(std::uint64_t number, duration cost = {}, replica_id member = own) {
+    subject.on_executed(member, {session, number, cost}, now);
   }
 
   instant now{1s};
+  log_index commit, applied;
   actors::request_ticket last_ticket = 0;
   actors::forwarder subject{own, session};
 };
@@ -52,104 +56,148 @@ struct forwarder_fixture {
 TEST_CASE("forwarder: it sends nothing until its session has replaced the previous one") {
   actors::forwarder subject(own, session);
   const instant now{1s};
-  subject.submit({1, {"x"}, false, never});
-  CHECK_FALSE(subject.poll(now).opening);
-  subject.on_leader(first_leader, now);
-  CHECK(subject.poll(now).opening.value().replaces == session_id{});
-  subject.on_message(first_leader, current_session{{5}}, now);
-  const auto due = subject.poll(now);
-  CHECK(due.opening.value().replaces == session_id{5});
-  CHECK(due.requests.empty());
-  CHECK(subject.poll(subject.next_deadline() + 1s).opening);
-  subject.on_message(first_leader, current_session{session}, now);
-  CHECK(subject.poll(now).requests.size() == 1);
+  const auto replaced = [&] {
+    const auto due = subject.poll({now});
+    return due.requests.empty() ? UINT64_MAX : std::get<open_session>(due.requests.at(0)).replaces.value;
+  };
+  subject.submit({.command = {"x"}, .submitted_at = now, .deadline = now + 10s});
+  CHECK(replaced() == UINT64_MAX);
+  subject.on_leader(first_leader, {1}, now);
+  CHECK(replaced() == 0);
+  subject.on_session({{4}, false}, now); // it replays the opening of an earlier start
+  CHECK(replaced() == UINT64_MAX);
+  subject.on_session({{5}, true}, now);
+  CHECK(replaced() == 5);
+  subject.on_session({session, true}, now);
+  CHECK(std::holds_alternative<node_request>(subject.poll({now}).requests.at(0)));
+  CHECK_FALSE(subject.is_replaced());
+  subject.on_session({{6}, false}, now);
+  CHECK(subject.is_replaced());
 }
 
 TEST_CASE_FIXTURE(forwarder_fixture,
-                  "forwarder: a new leader or connection gets what has no reply, in order") {
-  submit(), submit(), submit();
+                  "forwarder: a new term or connection gets what is not executed, in order") {
+  submit(3);
   CHECK(poll() == "w1/0 w2/0 w3/0");
-  answer(1), answer(3), answer(3);
-  CHECK(poll() == "1:ok 3:ok");
-  subject.on_leader(no_replica, now);
+  execute(1);
+  subject.on_leader(no_replica, {2}, now);
   submit();
   CHECK(poll() == "");
-  subject.on_leader(second_leader, now);
-  CHECK(poll() == "w2/1 w4/1");
+  subject.on_leader(second_leader, {2}, now);
+  CHECK(poll() == "w2/1 w3/1 w4/1");
   subject.on_loss(first_leader, now);
   CHECK(poll() == "");
   subject.on_loss(second_leader, now);
-  CHECK(poll() == "w2/1 w4/1");
+  CHECK(poll() == "w2/1 w3/1 w4/1");
+  subject.on_leader(second_leader, {3}, now);
+  CHECK(poll() == ""); // nothing was committed in the last term
+  applied = commit = {1};
+  now = now + 1ms;
+  CHECK(poll() == "w2/1 w3/1 w4/1");
 }
 
 TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it sends nothing again that may still be on its way") {
-  submit(), submit();
+  submit(2);
   poll();
   CHECK(poll(9s) == "");
-  subject.on_leader(second_leader, now);
-  CHECK(poll() == "w1/0 w2/0");
-  subject.on_message(first_leader, client_redirect{id_of(1), second_leader},
-                     now); // from a node that no longer leads
+  subject.on_leader(no_replica, {1}, now);
+  subject.on_leader(first_leader, {1}, now);
+  subject.on_rejection(second_leader, {session, 1}, now);
+  subject.on_rejection(first_leader, {{76}, 1}, now);
   CHECK(poll(500ms) == "");
-  subject.on_leader(first_leader, now);
+  subject.on_loss(first_leader, now, 1);
   CHECK(poll() == "w1/0");
-  subject.on_message(first_leader, responses_lost{session, 1}, now);
-  CHECK(poll() == "w1/0");
-  subject.on_message(first_leader, responses_lost{{76}, 2}, now); // no write of this session had arrived
-  CHECK(poll() == "");
+}
+
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: a node that lags does not fill the log with copies") {
+  submit();
+  poll();
+  commit = {100};
+  subject.on_loss(first_leader, now);
+  CHECK(poll(1s) == "");
+  applied = commit;
+  CHECK(poll(1s) == "w1/0");
 }
 
 TEST_CASE_FIXTURE(forwarder_fixture,
                   "forwarder: after a rejection, new writes wait until the others are complete") {
-  submit(), submit();
+  submit(2);
   poll();
-  subject.on_rejection(first_leader, id_of(1), now);
+  subject.on_rejection(first_leader, {session, 1}, now);
   submit();
-  CHECK(poll(19ms) == "");
+  CHECK(poll(9ms) == "");
   CHECK(poll(1ms) == "w1/0");
-  subject.on_message(first_leader, write_skipped{id_of(2)}, now);
-  CHECK(poll(39ms) == "");
+  subject.on_skipped(2, now);
+  CHECK(poll(19ms) == "");
   CHECK(poll(1ms) == "w2/0");
-  answer(1), answer(2);
-  CHECK(poll() == "w3/2 1:ok 2:ok");
+  execute(2);
+  CHECK(poll() == "w3/2");
 }
 
 TEST_CASE_FIXTURE(forwarder_fixture,
-                  "forwarder: a write that has timed out is still sent, and answered only once") {
+                  "forwarder: a write that has timed out is still sent, and given up only once") {
   submit();
   poll();
-  subject.on_leader(no_replica, now);
+  subject.on_leader(no_replica, {1}, now);
   submit();
   CHECK(poll(10s) == "1:unknown 2:no_effect");
-  subject.on_leader(second_leader, now);
+  subject.on_leader(second_leader, {2}, now);
   submit();
   CHECK(poll() == "w1/0 w2/0");
-  answer(1), answer(3);
-  CHECK(poll() == "3:ok");
-  poll(1s);
+  execute(2);
+  CHECK(poll(20s) == "");
   CHECK(subject.next_deadline() == never);
 }
 
-TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window bounds what is in flight") {
-  submit(actors::forwarder::window_bytes), submit();
-  CHECK(poll() == "w1/0");
-  answer(1);
-  for (std::size_t i = 0; i < actors::forwarder::window_requests; ++i)
-    submit();
-  CHECK(subject.poll(now).requests.size() == actors::forwarder::window_requests);
-}
-
-TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it ignores the answers to an earlier start") {
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it ignores the progress of an earlier start") {
   submit();
   poll();
-  const auto earlier = actors::make_request_id(own, {76}, 1);
-  subject.on_message(first_leader, client_ok{earlier, "another command's"}, now);
-  subject.on_message(first_leader, session_closed{earlier}, now);
-  subject.on_message(first_leader, client_ok{{"", "nonsense"}, ""}, now);
+  subject.on_executed(own, {{76}, 1}, now);
+  subject.on_loss(first_leader, now);
+  CHECK(poll() == "w1/0");
+}
+
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows what a write costs") {
+  submit(2 * write_window::max_writes);
+  CHECK(count_sent() == write_window::probe_writes);
+  SUBCASE("cheap ones") {
+    execute(write_window::probe_writes);
+    CHECK(count_sent() == write_window::max_writes);
+  }
+  SUBCASE("expensive ones") {
+    execute(write_window::probe_writes, write_window::max_backlog / 20);
+    CHECK(count_sent() == 20);
+  }
+  SUBCASE("it waits for the majority, and takes its cost") {
+    subject.on_conditions({.voters = {own, first_leader, second_leader}, .quorum = 2}, now);
+    execute(write_window::probe_writes);
+    CHECK(count_sent() == 0);
+    execute(write_window::probe_writes, write_window::max_backlog / 10, second_leader);
+    CHECK(count_sent() == 10);
+  }
+}
+
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows the rate of the links") {
+  submit(40, write_window::min_bytes);
+  CHECK(count_sent() == 1);
+  auto expected = write_window::max_bytes / write_window::min_bytes;
+  SUBCASE("fast") { now = now + 1ms; }
+  SUBCASE("slow") {
+    now = now + write_window::max_transfer_time / 4;
+    expected = 5; // a lone write has taken a quarter of that time, which comes on top
+  }
+  execute(1);
+  CHECK(count_sent() == expected);
+}
+
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: a node with a full disk numbers no write") {
+  subject.on_conditions({.is_disk_full = true}, now);
+  submit();
   CHECK(poll() == "");
-  CHECK_FALSE(subject.is_replaced());
-  subject.on_message(first_leader, session_closed{id_of(1)}, now);
-  CHECK(subject.is_replaced());
+  CHECK(poll(1s) == "1:no_effect");
+  submit();
+  subject.on_conditions({}, now);
+  CHECK(poll() == "w1/0");
 }
 
 } // namespace troupe::test::forwarder_test

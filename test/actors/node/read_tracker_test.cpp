@@ -13,22 +13,20 @@ constexpr session_id session{77};
 
 struct tracker_fixture {
   tracker_fixture() { subject.on_leader(leader, {1}); }
-  static request_id id_of(actors::request_ticket ticket) {
-    return actors::make_request_id({0}, session, ticket);
-  }
   void submit() {
     ++last_ticket;
-    subject.submit({last_ticket, {std::to_string(last_ticket)}, true, now + 10s, id_of(last_ticket)});
+    subject.submit({.command = {std::to_string(last_ticket)},
+                    .is_read = true,
+                    .ticket = last_ticket,
+                    .deadline = now + 10s});
   }
-  /// "ask2" is the second request for an index, "3@7" is read 3 with the index 7, and "3:ok" its reply.
+  /// "ask2" is the second request for an index, and "3@7" is read 3 with the index 7.
   std::string poll(duration delay = {}) {
     now = now + delay;
     const auto due = subject.poll(now);
     auto text = due.request ? " ask" + std::to_string(due.request->number) : "";
     for (const auto& read : due.reads)
-      text += ' ' + std::string(read.command[0]) + '@' + std::to_string(read.index.value);
-    for (const auto& [ticket, result] : due.replies)
-      text += ' ' + std::to_string(ticket) + ':' + std::string(to_string(result.outcome));
+      text += ' ' + std::string(read.request.command[0]) + '@' + std::to_string(read.index.value);
     return text.erase(0, 1);
   }
   void respond(std::uint64_t number, std::uint64_t index) {
@@ -67,13 +65,12 @@ TEST_CASE_FIXTURE(tracker_fixture, "read tracker: reads that have timed out stil
   poll();
   respond(1, 7);
   CHECK(subject.poll(now).reads.size() == window);
-  CHECK(subject.poll(now = now + 10s).replies.size() == window + 1);
+  CHECK(subject.poll(now = now + 10s).failures.size() == window + 1);
   submit();
   poll();
   respond(2, 8);
   CHECK(poll() == "");
-  client_reply late = client_ok{id_of(1), "late"};
-  CHECK(subject.on_reply(late));
+  subject.on_finished(1);
   CHECK(poll() == std::to_string(window + 2) + "@8");
 }
 

@@ -3,6 +3,7 @@
 #include "test/support/process.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
+#include "testkit/cluster/networked_cluster.hpp"
 
 #include <fmt/format.h>
 
@@ -65,8 +66,8 @@ void check_cause(
 
 TEST_CASE("delays: a slow apply, and a slow read") {
   check_cause("state_machine", [](scene& in) {
-    in.cluster.set_call_times(in.leader, {.apply = 800ms});
-    return std::pair(&in.submit("SET"), "the state machine of " + to_string(in.leader));
+    in.cluster.set_call_times(in.at, {.apply = 800ms});
+    return std::pair(&in.submit("SET"), "the state machine of " + to_string(in.at));
   });
   check_cause("state_machine", [](scene& in) {
     in.cluster.set_call_times(in.at, {.read = 800ms});
@@ -108,13 +109,21 @@ TEST_CASE("delays: a backlog of writes that a follower applies in batches") {
   });
 }
 
-TEST_CASE("delays: a hung state machine that costs the leader its office") {
+TEST_CASE("delays: a part of a backup") {
   check_cause("queue", [](scene& in) {
-    in.cluster.set_call_times(in.leader, {.apply = 8s});
-    in.submit("SET");
+    in.cluster.set_call_times(in.at, {.save_part = 800ms});
+    in.cluster.internals().begin_backup(in.at);
     in.cluster.run_for(50ms);
-    in.at = in.at == in.leader ? in.other : in.at; // one of the two wins
-    return std::pair(&in.submit("SET"), "in the state machine of " + to_string(in.leader));
+    return std::pair(&in.submit("SET"), "behind a backup, in the state machine of " + to_string(in.at));
+  });
+}
+
+TEST_CASE("delays: a write that waits for its number behind a backlog") {
+  check_cause("queue", [](scene& in) {
+    in.cluster.set_call_times(in.at, {.apply = 50ms});
+    for (int i = 0; i < 80; ++i)
+      in.submit("SET");
+    return std::pair(&in.submit("SET"), "in the state machine of " + to_string(in.at));
   });
 }
 

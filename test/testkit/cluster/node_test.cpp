@@ -137,7 +137,7 @@ TEST_CASE("nodes: writes that the leader refuses as busy complete in order") {
 }
 
 TEST_CASE_FIXTURE(nodes,
-                  "nodes: a leader whose state machine hangs is replaced, and still serves its caller") {
+                  "nodes: a leader whose state machine hangs is replaced, and its own write waits for it") {
   const auto first = elect();
   internals().stall(first, testkit::node_thread::router);
   run_for(10s);
@@ -145,20 +145,25 @@ TEST_CASE_FIXTURE(nodes,
   const auto& write = append_at(first, "x");
   run_for(6s);
   CHECK(leader() != first);
-  CHECK(write.outcome == outcome::ok);
+  CHECK_FALSE(write.outcome.has_value());
   CHECK(status(first).problem.starts_with("a call of the state machine has not returned within 10 s"));
   resume(first);
+  run_for(1ms);
+  CHECK(write.outcome == outcome::ok);
 }
 
-TEST_CASE_FIXTURE(nodes, "nodes: a follower with a full disk says so, and still serves its caller") {
+TEST_CASE_FIXTURE(nodes, "nodes: a follower with a full disk says so, and refuses further writes") {
   const auto origin = follower();
   shrink_disk(origin, 0);
   const auto& write = append_at(origin, std::string(10'000, 'x'));
   run_for(2s);
   CHECK(write.outcome == outcome::ok);
-  CHECK(status(origin).problem == "the disk is full");
-  grow_disk(origin);
+  CHECK(status(origin).problem.starts_with("the disk is full"));
+  const auto& refused = append_at(origin, "y");
   run_for(2s);
+  CHECK(refused.outcome == outcome::no_effect);
+  grow_disk(origin);
+  run_for(11s);
   CHECK(status(origin).problem == "");
 }
 
@@ -206,8 +211,7 @@ TEST_CASE_FIXTURE(nodes, "nodes: a leader that gives up a backlog stops sending 
   const auto first = elect(), other = follower();
   for (const auto id : {follower(1), follower(2)})
     network().set_quality(first, id, testkit::link_quality{.bandwidth = 500'000});
-  for (int i = 0; i < 300; ++i)
-    append_at(first, std::string(50'000, 'x'));
+  append_at(first, std::string(15'000'000, 'x'));
   REQUIRE(run_until([&] { return leader() != first; }, now() + 60s));
   const auto& write = append_at(other, "x");
   run_for(4s);

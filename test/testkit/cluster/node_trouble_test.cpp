@@ -304,7 +304,7 @@ TEST_CASE_FIXTURE(nodes, "trouble: a burst on a slow link is sent once") {
   CHECK(await(submit_at(origin, "SET")) < 1s);
 }
 
-TEST_CASE("trouble: a response that a full queue has dropped is recovered") {
+TEST_CASE("trouble: a write that is skipped, because the session holds too many replies, is sent again") {
   struct large_replies : clock_machine {
     std::string apply(const command&, const apply_context&) override { return std::string(20 << 20, 'x'); }
   };
@@ -312,9 +312,7 @@ TEST_CASE("trouble: a response that a full queue has dropped is recovered") {
       {.make_state = [] { return std::make_unique<large_replies>(); }, .timeout = 60s});
   const auto first = cluster.elect();
   const replica_id origin{static_cast<std::uint16_t>((first.value + 1) % 3)};
-  cluster.network().set_quality(first, origin, testkit::link_quality{.bandwidth = 50'000'000});
-  for (int i = 0; i < 5;
-       ++i) // four replies fill the queue, and the session, so that the fifth write is skipped
+  for (int i = 0; i < 5; ++i) // four replies fill the session, so that the fifth write is skipped
     cluster.submit({"SET"}, first_client, origin);
   cluster.run_for(10s);
   for (const auto& write : cluster.requests())

@@ -183,11 +183,11 @@ std::optional<violation> find_irreproducible_read(const std::vector<observation>
     std::erase_if(unmatched, [&](const auto* op) { return state.read(op->command, time) == op->reply; });
   };
   match_reads({});
-  for (const auto& entry : log)
-    if (const auto write = decode_request(*entry)) {
+  for (const auto& entry : log) {
+    if (const auto write = decode_request(*entry))
       state.apply(write->command, {entry->index, entry->term, entry->time, write->id});
-      match_reads(entry->time);
-    }
+    match_reads(entry->time);
+  }
   if (unmatched.empty())
     return std::nullopt;
   const auto& op = *unmatched.front();

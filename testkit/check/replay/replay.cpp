@@ -45,7 +45,7 @@ struct replica_model final : model {
   replica_model(state_machine& machine, request_id& running) : state(machine), current(running) {}
   state_machine& state;
   request_id& current;
-  wall_time time; ///< of the last write
+  wall_time time; ///< of the last entry
 
   bool is_read(const observation& op) const override {
     current = op.id;
@@ -57,6 +57,7 @@ struct replica_model final : model {
     return state.read(op.command, time) == op.reply;
   }
   std::vector<request_id> begin_entry(const raft::entry& entry) override {
+    time = entry.time;
     const auto request = decode_request(entry);
     return request ? std::vector{request->id} : std::vector<request_id>();
   }
@@ -64,7 +65,6 @@ struct replica_model final : model {
     const auto request = decode_request(entry);
     if (!request || is_retry)
       return std::nullopt;
-    time = entry.time;
     current = request->id;
     const actors::running_command running(request->command);
     return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});

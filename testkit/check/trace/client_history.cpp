@@ -51,9 +51,9 @@ void history_collector::add(const trace_record& record) {
   has_custom_state_ = has_custom_state_ || record.event == "state_machine";
   if (record.kind != event_kind::message)
     return attempts_.add(record);
-  if (record.type == "submitted") // a node's read reaches its router only after its read index
+  if (record.type == "submitted")
     for (const auto content = parse(record.content); const auto& request : content["list"].items)
-      if (request["is_read"].text == "true")
+      if (!is_admin(request))
         add_request(request, record.sent);
   for (const auto& request : requests_in(record))
     if (!is_admin(request))

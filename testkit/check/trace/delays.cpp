@@ -11,13 +11,25 @@ namespace troupe::trace {
 
 namespace {
 
-/// A node's network actor handles a `health_tick` at this interval. One that is so much later shows a pause.
+/// A node handles a `health_tick` at this interval. One that is so much later shows a pause.
 constexpr std::int64_t tick_interval_ns = 200'000'000, max_tick_lateness_ns = 100'000'000;
 /// An idle actor that takes longer to run has had some other reason, which the trace does not show.
 constexpr std::int64_t max_wake_up_ns = 5'000'000;
 
 bool has_decided(const trace_record& record, raft::act what) {
   return std::ranges::count(record.decisions, what, &raft::decision::what) > 0;
+}
+
+/// What a state machine does in this handler, if the trace shows that; otherwise empty.
+std::string work_of(const trace_record& handler) {
+  if (handler.type == "committed" || handler.type == "apply_entries")
+    return "committed entries";
+  const auto kind = handler.type == "next_turn" ? parse(handler.content)["work"].text : "";
+  return kind == "entry"  ? "committed entries"
+         : kind == "read" ? "reads"
+         : kind == "load" ? "the loading of a snapshot"
+         : kind.empty()   ? ""
+                          : "a " + kind;
 }
 
 } // namespace
@@ -35,7 +47,19 @@ std::vector<answered_request> answered_requests(const timeline& run) {
                ? &found->second
                : nullptr;
   };
+  const auto deliver = [&](const value& request, const trace_record& record) {
+    const auto found = known.find({record.replica, request["id"]["MID"].text});
+    if (found != known.end() && !found->second.delivery && !found->second.reply)
+      found->second.delivery = &record;
+  };
+  const bool has_appliers = std::ranges::count(run.records(), "applier", &trace_record::to) > 0;
   for (const auto& record : run.records()) {
+    if (has_appliers && record.type == "committed")
+      for (const auto content = parse(record.content); const auto& entry : content["entries"].items)
+        deliver(entry["payload"], record);
+    if (record.type == "local_reads")
+      for (const auto content = parse(record.content); const auto& read : content["list"].items)
+        deliver(read["request"], record);
     if (record.kind == event_kind::network && !record.mid.empty())
       add(record.from, record.mid, &record); // also adds replies, which are never looked up
     // A simulated client has sent the request earlier if its node was paused.
@@ -44,7 +68,7 @@ std::vector<answered_request> answered_requests(const timeline& run) {
          record.type == "submitted" ? parse(record.content)["list"].items : requests_in(record)) {
       auto* const added = add(request["id"]["client"].text, request["id"]["MID"].text,
                               cause && cause->mid == request["id"]["MID"].text ? cause : &record);
-      if (record.to == "router" && !added->reply)
+      if (record.to == "router" && !added->reply && !added->delivery)
         added->receipt = &record;
     }
     for (const auto& reply : replies_in(record))
@@ -95,8 +119,13 @@ void delay_finder::find_pauses() {
   for (const auto& [replica, since] : paused_at)
     pauses_.emplace(replica, interval{since, INT64_MAX});
   for (const auto& [actor, records] : handled_)
-    if (actor.second == "network" && is_real(*records.front()))
-      find_pauses_of_node(records);
+    if (actor.second == "network" && is_real(*records.front())) {
+      auto all = records;
+      if (const auto ticks = handled_.find({actor.first, "supervisor"}); ticks != handled_.end())
+        all.insert(all.end(), ticks->second.begin(), ticks->second.end());
+      std::ranges::stable_sort(all, {}, &trace_record::begin);
+      find_pauses_of_node(all);
+    }
 }
 
 /// A real process cannot record that it is paused. The pause is the longest silence before a tick that is
@@ -116,6 +145,10 @@ void delay_finder::find_pauses_of_node(const std::vector<const trace_record*>& r
     tick = record;
     longest = {};
   }
+}
+
+std::string delay_finder::state_actor(const std::string& replica) const {
+  return handled_.contains({replica, "applier"}) ? "applier" : "router";
 }
 
 bool delay_finder::is_real(const trace_record& record) const {
@@ -272,7 +305,8 @@ class delay_finder::walk {
     if (!resignation)
       return charge(from, "election", text);
     charge(std::max(from, resignation->begin), "election", text);
-    if (const auto* const busy = finder_.last_handled(resignation->replica, "router", reached_);
+    if (const auto* const busy =
+            finder_.last_handled(resignation->replica, finder_.state_actor(resignation->replica), reached_);
         busy && busy->end >= reached_)
       charge_handler(*busy, true, from);
     charge(from, "election", "the time before " + text);
@@ -317,7 +351,7 @@ class delay_finder::walk {
 
   /// A router sets a timer to let other messages go first.
   void charge_timer(const trace_record& record, std::int64_t from) {
-    if (record.to == "router")
+    if (record.to == finder_.state_actor(record.replica))
       charge_other_work(record, from);
     else
       charge_gap(from, "timer",
@@ -343,13 +377,13 @@ class delay_finder::walk {
     charge_idle(from);
   }
 
-  /// Each reply of a router ends the work on its request.
+  /// Each reply ends the work on its request.
   void charge_handler(const trace_record& handler, bool is_ahead, std::int64_t from = INT64_MIN) {
     from = std::max({from, since_, handler.begin});
     if (reached_ <= from)
       return;
     const auto where = finder_.name_of(handler.replica);
-    if (handler.to != "router")
+    if (handler.to != finder_.state_actor(handler.replica))
       return charge(
           from, is_ahead ? "queue" : handler.to,
           fmt::format("{}the {} actor of {}", is_ahead ? "behind other messages at " : "", handler.to, where),
@@ -376,12 +410,14 @@ class delay_finder::walk {
     if (!mid.empty() && (mid == mid_ || mid_.empty()))
       return charge_as("state_machine", fmt::format("the state machine of {} has executed {}", where,
                                                     mid_.empty() ? mid : "it"));
-    const bool applies = handler.type == "committed";
-    const auto other_work = applies ? "behind committed entries, in the state machine of " + where
-                                    : "behind other work of the router of " + where;
+    const auto work = work_of(handler);
+    const bool applies = !work.empty();
+    const auto other_work = applies ? fmt::format("behind {}, in the state machine of {}", work, where)
+                                    : fmt::format("behind other work of the {} of {}", handler.to, where);
     if (reached_ - from < max_wake_up_ns) // so that a queue of short ones is one delay
-      return is_ahead || !mid.empty() ? charge_as("queue", other_work)
-                                      : charge_as("router", "the router actor of " + where);
+      return is_ahead || !mid.empty() || handler.type == "next_turn"
+                 ? charge_as("queue", other_work)
+                 : charge_as(handler.to, fmt::format("the {} actor of {}", handler.to, where));
     const auto charge_behind = [&](const std::string& other) {
       const auto queue = ", in the state machine of " + where;
       ahead_[queue][other] += reached_ - from;
@@ -389,14 +425,16 @@ class delay_finder::walk {
     };
     if (!mid.empty())
       return charge_behind(mid);
-    const auto content = parse(handler.content);
+    const auto* const commit = handler.type == "apply_entries" ? finder_.run_.cause_of(handler) : &handler;
+    const auto content = parse((commit ? *commit : handler).content);
     if (const auto& entries = content["entries"].items;
         entries.size() == 1 && entries.front()["payload"].has("id"))
       return charge_behind(entries.front()["payload"]["id"]["MID"].text);
     if (applies) // the trace does not show which of them was slow
       return charge_as("queue", other_work);
-    charge_as(is_ahead ? "queue" : "router", fmt::format("{}the router of {}, with the message {}",
-                                                         is_ahead ? "behind " : "", where, handler.type));
+    charge_as(is_ahead ? "queue" : handler.to,
+              fmt::format("{}the {} of {}, with the message {}", is_ahead ? "behind " : "", handler.to, where,
+                          handler.type));
   }
 
   const delay_finder& finder_;
@@ -409,18 +447,22 @@ class delay_finder::walk {
 };
 
 /// The reply may have arrived together with others, of which the trace names only the first as the cause.
-/// Before its receipt, a request has waited for that, whatever else the reply has needed.
+/// Before its delivery and its receipt, a request has waited for those, whatever else the reply has needed.
 std::vector<delay> delay_finder::explain(const answered_request& request) const {
   walk causes(*this, request.mid, request.began_at(), request.ended_at());
-  const bool is_received = request.receipt && request.receipt->replica == request.reply->replica;
-  if (is_received)
-    causes.stop_at(request.receipt->begin);
+  std::vector<const trace_record*> waypoints;
+  if (request.delivery)
+    waypoints.push_back(request.delivery);
+  if (request.receipt && (request.delivery || request.receipt->replica == request.reply->replica))
+    waypoints.push_back(request.receipt);
+  causes.stop_at(waypoints.empty() ? request.began_at() : waypoints.front()->begin);
   if (request.arrival != request.reply)
     causes.step(*request.arrival, request.reply);
   causes.follow(*request.reply);
-  causes.stop_at(request.began_at());
-  if (is_received)
-    causes.follow(*request.receipt);
+  for (auto next = waypoints.begin(); next != waypoints.end(); ++next) {
+    causes.stop_at(next + 1 == waypoints.end() ? request.began_at() : next[1]->begin);
+    causes.follow(**next);
+  }
   return causes.finish();
 }
 

@@ -14,6 +14,8 @@ struct answered_request {
   const trace_record* request = nullptr;
   /// In which a router has last received it before the reply. Null if the trace has no actors.
   const trace_record* receipt = nullptr;
+  /// In which its own node has got its committed entry, or has passed it to the applier as a read.
+  const trace_record* delivery = nullptr;
   const trace_record* reply = nullptr; ///< in which a replica sends it
   /// In which the reply reaches the node that has submitted the request; otherwise the same as `reply`.
   const trace_record* arrival = nullptr;
@@ -55,6 +57,8 @@ class delay_finder {
   void find_pauses();
   void find_pauses_of_node(const std::vector<const trace_record*>& records);
   std::string name_of(const std::string& id) const;
+  /// The actor that runs the state machine.
+  std::string state_actor(const std::string& replica) const;
   bool is_real(const trace_record& record) const;
   const trace_record* last_handled(const std::string& replica, const std::string& actor,
                                    std::int64_t before) const;

@@ -4,6 +4,7 @@
 #include "testkit/cluster/chaos/cluster_driver.hpp"
 #include "testkit/cluster/chaos/member_changes.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
+#include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
 #include "testkit/cluster/virtual_connection.hpp"
 
@@ -18,7 +19,10 @@ class replica_driver final : public cluster_driver, private node_driver {
  public:
   replica_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
       : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)), steady_state_(cluster_, plan),
-        members_(cluster_, std::move(log)) {}
+        members_(cluster_, std::move(log)) {
+    if (plan.loaded != no_replica && !is_custom())
+      load_.emplace(cluster_, plan);
+  }
 
   node_driver& nodes() override { return *this; }
   virtual_cluster& cluster() override { return cluster_; }
@@ -138,6 +142,8 @@ class replica_driver final : public cluster_driver, private node_driver {
     if (schedule_.troubled != no_replica && !is_custom())
       for (auto& violation : check_progress(cluster_, schedule_))
         result.violations.push_back(std::move(violation));
+    if (load_)
+      std::ranges::move(load_->finish(), std::back_inserter(result.violations));
     result.history = cluster_.history();
     for (const auto& request : cluster_.requests())
       ++(request.replied_at ? result.completed : result.abandoned);
@@ -159,6 +165,8 @@ class replica_driver final : public cluster_driver, private node_driver {
       calls_.push_back(is_backup
                            ? cluster_.begin_backup(caller)
                            : cluster_.begin_transfer(caller, spec.number % 4 == 0 ? "" : to_string(target)));
+    if (is_backup && load_)
+      load_->on_backup(calls_.back());
   }
 
   void repeat_probes() {
@@ -237,6 +245,7 @@ class replica_driver final : public cluster_driver, private node_driver {
   networked_cluster cluster_;
   steady_state_checker steady_state_;
   member_changes members_;
+  std::optional<load_checker> load_;
   std::size_t first_pending_ = 0;
   std::vector<probe> probes_;
   std::vector<std::shared_ptr<const networked_cluster::admin_call>> calls_; ///< each must get an answer

@@ -2,6 +2,7 @@
 
 #include "actors/node/node_runtime.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
+#include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
 #include "testkit/cluster/throwing_store.hpp"
@@ -217,8 +218,10 @@ class key_value_node final : public target {
 
   schedule generate(std::uint64_t seed, const schedule_options& options) const override {
     auto plan = target::generate(seed, options);
-    if (options.faults.empty() && options.fault_phase == duration(0))
+    if (options.faults.empty() && options.fault_phase == duration(0)) {
       sometimes_trouble_one_member(plan);
+      sometimes_sustain_load(plan);
+    }
     random_source rng(seed, caller_rng_stream);
     for (auto& spec : plan.faults) { // a node has neither links to clients, nor a thread for them
       spec.scope = spec.scope == link_scope::clients ? link_scope::replicas : spec.scope;
@@ -264,7 +267,9 @@ class key_value_node final : public target {
         "timeout {:g} s, longest call {:g} s, at most {} uncommitted entries, clock rates {} ppm\n"
         "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
         setup.replicas,
-        plan.troubled == no_replica ? "" : ", of which " + to_string(plan.troubled) + " is troubled",
+        plan.troubled != no_replica ? ", of which " + to_string(plan.troubled) + " is troubled"
+        : plan.loaded != no_replica ? ", of which " + to_string(plan.loaded) + " is under load"
+                                    : "",
         plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase), in_seconds(setup.timeout),
         in_seconds(setup.max_call_time), setup.raft.max_uncommitted_entries,
         fmt::join(setup.clock_rates, " "), setup.network.delay / 1us,

@@ -122,6 +122,7 @@ struct schedule {
   bool has_custom_state = false; ///< the state machine must get only the commands of `requests`
   /// If set, no other member has a lasting fault, and the others must make progress; see troubled_member.hpp.
   replica_id troubled = no_replica;
+  replica_id loaded = no_replica; ///< if set, it gets a steady stream of writes; see sustained_load.hpp
   std::vector<fault> faults;
   std::vector<planned_request> requests;
 };

@@ -24,20 +24,11 @@ class trouble_planner {
   trouble_planner(random_source& rng, schedule& plan) : rng_(rng), plan_(plan) {}
 
   void choose_setup() {
-    auto& setup = plan_.setup;
-    setup.replicas = 3;
-    setup.raft.max_uncommitted_entries = actors::node_raft_options().max_uncommitted_entries;
-    setup.router = {.snapshot_after_bytes =
-                        one_of<std::size_t>(rng_, {5'000, actors::default_snapshot_after_bytes})};
-    setup.clock_rates.clear();
-    setup.clock_offsets.resize(std::min(setup.clock_offsets.size(), setup.replicas));
-    setup.storage_latency = uniform(rng_, 0ms, 2ms);
-    plan_.request_timeout = setup.timeout = cluster_options{}.timeout;
-    setup.max_call_time = cluster_options{}.max_call_time;
+    use_plain_cluster(plan_, rng_, 3);
+    plan_.setup.router.snapshot_after_bytes =
+        one_of<std::size_t>(rng_, {5'000, actors::default_snapshot_after_bytes});
     plan_.fault_phase = trouble_phase;
-    plan_.troubled = {static_cast<std::uint16_t>(rng_.below(setup.replicas))};
-    plan_.faults.clear();
-    plan_.requests.clear();
+    plan_.troubled = {static_cast<std::uint16_t>(rng_.below(plan_.setup.replicas))};
   }
 
   void add_trouble() {
@@ -115,7 +106,7 @@ class trouble_planner {
 };
 
 template <class Item>
-void sort_and_number(std::vector<Item>& items) {
+void sort_and_number_items(std::vector<Item>& items) {
   std::ranges::stable_sort(items, {}, &Item::at);
   for (std::size_t i = 0; i < items.size(); ++i)
     items[i].number = i;
@@ -133,6 +124,28 @@ std::optional<std::string> find_slow_request(const networked_cluster& cluster, c
   return std::nullopt;
 }
 
+} // namespace
+
+void use_plain_cluster(schedule& plan, random_source& rng, std::size_t nodes) {
+  auto& setup = plan.setup;
+  setup.replicas = nodes;
+  setup.raft.max_uncommitted_entries = actors::node_raft_options().max_uncommitted_entries;
+  setup.router = {};
+  setup.clock_rates.clear();
+  setup.clock_offsets.resize(std::min(setup.clock_offsets.size(), setup.replicas));
+  setup.storage_latency = uniform(rng, 0ms, 2ms);
+  plan.request_timeout = setup.timeout = cluster_options{}.timeout;
+  setup.max_call_time = cluster_options{}.max_call_time;
+  plan.troubled = no_replica;
+  plan.faults.clear();
+  plan.requests.clear();
+}
+
+void sort_and_number(schedule& plan) {
+  sort_and_number_items(plan.faults);
+  sort_and_number_items(plan.requests);
+}
+
 std::optional<std::string> find_wrong_time(const networked_cluster& cluster) {
   const auto true_time = [&](instant at) { return cluster.true_wall_time().ms - (cluster.now() - at) / 1ms; };
   for (const auto& entry : cluster.executed_log()) {
@@ -147,8 +160,6 @@ std::optional<std::string> find_wrong_time(const networked_cluster& cluster) {
   return std::nullopt;
 }
 
-} // namespace
-
 void sometimes_trouble_one_member(schedule& plan) {
   random_source rng(plan.seed, trouble_rng_stream);
   if (!rng.bernoulli(0.25))
@@ -158,8 +169,7 @@ void sometimes_trouble_one_member(schedule& plan) {
   planner.add_trouble();
   planner.add_leader_changes();
   planner.add_small_clients();
-  sort_and_number(plan.faults);
-  sort_and_number(plan.requests);
+  sort_and_number(plan);
 }
 
 std::vector<std::string> check_progress(const networked_cluster& cluster, const schedule& plan) {

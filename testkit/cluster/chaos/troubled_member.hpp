@@ -17,4 +17,13 @@ void sometimes_trouble_one_member(schedule& plan);
 /// of each.
 std::vector<std::string> check_progress(const networked_cluster& cluster, const schedule& plan);
 
+// ---- shared with sustained_load.hpp
+
+/// Gives the plan nodes with the default options and good clocks, and neither faults nor requests.
+void use_plain_cluster(schedule& plan, random_source& rng, std::size_t nodes);
+/// Puts the faults and the requests into the order of their times.
+void sort_and_number(schedule& plan);
+/// Finds a write whose time is more than a second from the true one.
+std::optional<std::string> find_wrong_time(const networked_cluster& cluster);
+
 } // namespace troupe::testkit::chaos

@@ -9,11 +9,12 @@ export enum Kind {
   note,
 }
 
-/** The actors of a replica, in display order. */
-export const actors = ["network", "router", "raft", "log_store"];
+/** The actors in display order. Only a node has the last two. */
+const allActors = ["network", "router", "raft", "log_store", "applier", "supervisor"];
+const sharedTracks: Record<string, string> = { peer_network: "network", caller: "applier" };
 
-/** The index in `actors`, or -1. The two network actors of a server share a track. */
-export const actorIndex = (name: string): number => actors.indexOf(name === "peer_network" ? "network" : name);
+/** The index in `actors`, or -1. The two network actors of a server share a track, and a node's replies are on its applier's. */
+export const actorIndex = (name: string): number => allActors.indexOf(Object.hasOwn(sharedTracks, name) ? sharedTracks[name] : name);
 
 export interface Row {
   row: number;
@@ -77,6 +78,8 @@ export class Records {
   readonly notes: Note[];
   /** Message rows and their times, indexed by replica and actor. A foreign replica has the messages that it sent. */
   readonly tracks: { rows: Int32Array; times: Float64Array }[][];
+  /** The names of those tracks. */
+  readonly actors: string[];
   readonly first: number;
   readonly last: number;
   readonly networkTimes: Float64Array;
@@ -100,7 +103,10 @@ export class Records {
     this.notes = this.readNotes();
     this.first = this.count > 0 ? this.begin[0] : 0;
     this.last = this.count > 0 ? this.begin[this.count - 1] : 1;
-    this.tracks = this.sortIntoTracks();
+    const tracks = this.sortIntoTracks();
+    const hasNodes = tracks.some((own) => own[actorIndex("supervisor")].rows.length > 0);
+    this.actors = hasNodes ? allActors : allActors.slice(0, actorIndex("applier"));
+    this.tracks = tracks.map((own) => own.slice(0, this.actors.length));
     this.networkTimes = this.timesOnNetwork();
   }
 
@@ -241,7 +247,7 @@ export class Records {
   }
 
   private sortIntoTracks() {
-    const lists = this.replicas.map(() => actors.map(() => [] as number[]));
+    const lists = this.replicas.map(() => allActors.map(() => [] as number[]));
     for (let row = 0; row < this.count; ++row) {
       if (this.isForeign && this.kind(row) === Kind.network) lists[this.replicas.indexOf(this.text(this.int32Column("from")[row]))]?.[0].push(row);
       const actor = this.kind(row) === Kind.message ? this.actor(row) : -1;
@@ -249,7 +255,7 @@ export class Records {
     }
     return lists.map((all) =>
       all.map((list) => ({
-        rows: Int32Array.from(list),
+        rows: Int32Array.from(list.sort((a, b) => this.begin[a] - this.begin[b])), // a reply is recorded before its cause
         times: Float64Array.from(list, (row) => this.begin[row]),
       })),
     );

@@ -1,7 +1,6 @@
 // Draws the messages that actors handled: as glyphs, or as a histogram if they are too dense.
 
 import { lowerBound } from "../model/sorted";
-import { actors } from "../model/records";
 import { actorY, sizes, type Lane } from "./layout";
 import { faded, type Scene } from "./timeline";
 import { categoryColour, categoryOf, type Category } from "./theme";
@@ -10,6 +9,7 @@ const pixelsPerEvent = 3;
 const pixelsPerBin = 3;
 
 export function drawEvents(scene: Scene): void {
+  const { actors } = scene.trace;
   for (const lane of scene.layout.lanes) {
     if (lane.expanded) actors.forEach((_, actor) => drawTrack(scene, lane, [actor]));
     else drawTrack(scene, lane, actors.map((_, actor) => actor));

@@ -1,6 +1,5 @@
 // The lane labels beside the canvas. Replica labels are buttons, for keyboard access.
 
-import { actors } from "../model/records";
 import type { Trace } from "../model/trace";
 import { shortName } from "../format";
 import type { ViewStore } from "../view";
@@ -23,7 +22,7 @@ export class Gutter {
       if (this.trace.isForeign) this.label(this.trace.replicas[lane.replica], lane.top, sizes.band, "replica");
       else this.button(lane.replica, lane.expanded, lane.top);
       if (lane.output > 0) this.label("output", lane.bottom - lane.output, lane.output, "actor");
-      if (lane.expanded) actors.forEach((actor, i) => this.label(actor.replace("_", " "), lane.body + i * sizes.actor, sizes.actor, "actor"));
+      if (lane.expanded) this.trace.actors.forEach((actor, i) => this.label(actor.replace("_", " "), lane.body + i * sizes.actor, sizes.actor, "actor"));
     }
     if (focused) this.element.querySelector<HTMLElement>(`[data-replica="${focused}"]`)?.focus();
   }

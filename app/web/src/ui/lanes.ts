@@ -3,7 +3,7 @@
 import { maxArrows } from "../model/arrows";
 import type { CausalCone } from "../model/causal_cone";
 import { lowerBound } from "../model/sorted";
-import { Kind, actors } from "../model/records";
+import { Kind } from "../model/records";
 import { drawArrows, drawReceipts } from "./arrows";
 import { drawBands, drawFaultShading, drawPartitionSides, drawFaultRows } from "./bands";
 import { drawEvents, drawGlyph } from "./events";
@@ -124,7 +124,7 @@ export function rowAt(scene: Scene, px: number, py: number): number {
       const last = lowerBound(times, x.invert(px + 3)) - 1;
       if (last >= 0 && times[last] >= view.from) return rows[last];
     }
-    actors.forEach((_, actor) => {
+    trace.actors.forEach((_, actor) => {
       const dy = actorY(lane, actor) - py;
       if (Math.abs(dy) > (lane.expanded ? hitRadius : 22)) return;
       const track = trace.tracks[lane.replica][actor];

@@ -2,7 +2,7 @@
 
 import type { Fault } from "../model/faults";
 import { DeliveryOutcome, type Arrow } from "../model/arrows";
-import { Kind, actorIndex, actors, type Row } from "../model/records";
+import { Kind, actorIndex, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
 import type { Scene } from "./timeline";
 
@@ -43,7 +43,7 @@ function layOut(trace: Trace, expanded: ReadonlySet<number>, extra = 0): Layout 
     const top = y;
     const body = top + sizes.band;
     const output = trace.isForeign && trace.output[replica].rows.length > 0 ? sizes.output : 0;
-    const bottom = body + (isExpanded ? actors.length * sizes.actor : sizes.collapsed + extra) + output;
+    const bottom = body + (isExpanded ? trace.actors.length * sizes.actor : sizes.collapsed + extra) + output;
     y = bottom + sizes.gap;
     return { replica, top, body, bottom, expanded: isExpanded, output };
   });

@@ -67,6 +67,7 @@ const categories: Record<string, Category> = {
   client_request: "client", send_reply: "client", client_requests: "client", read_requests: "client", reads_ready: "client",
   reads_rejected: "client", locate_leader: "client", leader_contact: "client",
   forward_request: "client", forward_rejected: "client", read_index_request: "client", read_index_response: "client",
+  submitted: "client", local_reads: "client", apply_entries: "replication", health_tick: "timer",
   socket_events: "client", request_batch: "client", response_batch: "client",
   write: "storage", write_done: "storage", snapshot_taken: "storage", raft_tick: "timer", tick: "timer", flush: "timer",
 };

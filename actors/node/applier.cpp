@@ -1,0 +1,330 @@
+// How the applier shares its time, and executes entries and reads. applier/parts.cpp has its other work.
+
+#include "actors/node/applier.hpp"
+
+#include "actors/node/problems.hpp"
+#include "actors/node/router/read_tracker.hpp"
+#include "protocol/invariant.hpp"
+#include "protocol/node_entries.hpp"
+
+namespace troupe::actors {
+
+namespace {
+
+/// After this long, the applier looks into its mailbox.
+constexpr duration max_turn_time = std::chrono::milliseconds(1);
+/// How often a backup looks whether its file has caught up.
+constexpr duration backup_poll_interval = std::chrono::milliseconds(1);
+constexpr auto reply_too_large = "the command was executed, but its reply exceeds 32 MiB";
+
+/// A part has a turn of its own, so that a trace shows what has taken the time.
+bool is_part(work_kind kind) { return kind != work_kind::entry && kind != work_kind::read; }
+
+} // namespace
+
+applier::applier(caf::actor_config& config, handles_ptr<node_handles> handles,
+                 std::unique_ptr<node_state> state, settings own, host services)
+    : actor_base(config, actor_kind::applier, std::move(handles), std::move(services)),
+      state_(std::move(state)), settings_(std::move(own)),
+      progress_(*state_, with_verifier(settings_.snapshots)) {}
+
+applier::behavior_type applier::make_behavior() {
+  const std::tuple handlers{
+      [this](apply_entries& batch) { on_entries(batch); },
+      [this](local_reads& batch) {
+        std::ranges::move(batch.list, std::back_inserter((batch.are_stale ? stale_reads_ : reads_).reads));
+      },
+      [this](next_turn turn) {
+        is_turn_pending_ = false;
+        if (!is_part(turn.work) || !ready_work(now())[static_cast<std::size_t>(turn.work)])
+          return;
+        take_step(turn.work, now());
+        end_turn();
+      },
+      [this](const snapshot_written& response) { on_snapshot_written(response); },
+      [this](progress_tick tick) { on_progress_tick(tick.room); },
+      [this](const applier_tick& tick) { timers_.on_fired(tick.deadline); },
+      [this](const install_snapshot& message) { begin_load(message); },
+  };
+  return instrument(handlers, [this] { work(); });
+}
+
+// ---- turns
+
+void applier::work() {
+  if (is_turn_pending_ || actors_->is_stopping)
+    return;
+  const auto began_at = now();
+  for (auto at = began_at; at < began_at + max_turn_time;) {
+    const auto next = scheduler_.pick(ready_work(at));
+    if (!next || is_part(*next))
+      break;
+    at = take_step(*next, at);
+  }
+  end_turn();
+}
+
+void applier::end_turn() {
+  if (auto report = reporter_.take_report(); !report.list.empty() || !report.skipped.empty())
+    send(actors_->router, std::move(report));
+  publish_members();
+  begin_snapshot_if_due();
+  const auto next = scheduler_.pick(ready_work(now()));
+  is_turn_pending_ = next.has_value();
+  if (next)
+    return send(actors_->applier, next_turn{*next});
+  auto deadline = backup_ ? now() + backup_poll_interval : never;
+  for (const auto* const queue : {&reads_, &stale_reads_})
+    if (!queue->reads.empty() && queue->reads.front().patient_until > now())
+      deadline = std::min(deadline, queue->reads.front().patient_until);
+  if (timers_.add(deadline))
+    send_at(deadline, applier_tick{deadline});
+}
+
+/// Entries wait for a snapshot that has fallen behind them, or the log would outgrow its disk.
+work_scheduler::kind_set applier::ready_work(instant at) {
+  work_scheduler::kind_set ready;
+  if (actors_->is_stopping)
+    return ready;
+  const auto set = [&](work_kind kind, bool is_ready) { ready[static_cast<std::size_t>(kind)] = is_ready; };
+  set(work_kind::read, due_reads(at) != nullptr);
+  set(work_kind::entry, !entries_.empty() && !progress_.loading() && !progress_.is_part_overdue() &&
+                            !progress_.was_abandoned_twice());
+  set(work_kind::load, progress_.loading() != nullptr);
+  set(work_kind::snapshot, progress_.can_write_part());
+  set(work_kind::backup, backup_ && !progress_.loading() && backup_->is_ready());
+  set(work_kind::hash, hash_.has_value());
+  return ready;
+}
+
+/// Returns the time at which the step has ended.
+instant applier::take_step(work_kind kind, instant began_at) {
+  switch (kind) {
+  case work_kind::read:
+    run_next_read(began_at);
+    break;
+  case work_kind::entry:
+    apply_next_entry();
+    break;
+  case work_kind::load:
+    load_part();
+    break;
+  case work_kind::snapshot:
+    if (auto deletion = progress_.abandon_dropped_views()) // its answer begins the next attempt
+      send(actors_->log_store, std::move(*deletion));
+    else
+      send(actors_->log_store, progress_.write_part());
+    break;
+  case work_kind::backup:
+    if (backup_->advance(state_->inner(), progress_) == backup_producer::step::ended)
+      backup_.reset();
+    break;
+  case work_kind::hash:
+    hash_part();
+    break;
+  }
+  if (is_part(kind) && kind != work_kind::load)
+    after_call(state_call::save_part);
+  const auto ended_at = now();
+  scheduler_.charge(kind, ended_at - began_at);
+  if (kind == work_kind::entry) {
+    progress_.add_replay_time(ended_at - began_at);
+    reporter_.on_entry(ended_at - std::exchange(first_entry_since_, ended_at));
+  }
+  publish_progress();
+  return ended_at;
+}
+
+void applier::on_progress_tick(room_level room) {
+  room_ = room;
+  publish_progress();
+  if (auto report = reporter_.end_period(); !report.list.empty() || !report.skipped.empty())
+    send(actors_->router, std::move(report));
+}
+
+void applier::publish_progress() {
+  auto& [applied, snapshot, steps] = actors_->gauge;
+  snapshot.store(progress_.last_snapshot().index.value, std::memory_order_relaxed);
+  applied.store(progress_.applied().value, std::memory_order_relaxed);
+  steps.store(steps.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed); // it has one writer
+}
+
+void applier::after_call(state_call kind) const {
+  if (settings_.after_call)
+    settings_.after_call(kind);
+}
+
+// ---- entries
+
+void applier::on_entries(apply_entries& batch) {
+  std::ranges::move(batch.awaited, std::back_inserter(awaited_));
+  if (entries_.empty())
+    first_entry_since_ = now();
+  for (auto& entry : batch.entries)
+    entries_.push_back({std::move(entry)});
+  if (batch.returns_credit)
+    entries_.back().returns_credit = true;
+}
+
+void applier::apply_next_entry() {
+  const auto [entry, returns_credit] = std::move(entries_.front());
+  entries_.pop_front();
+  require(entry->index > progress_.applied(), "entry {} is committed after entry {}", entry->index.value,
+          progress_.applied().value);
+  has_new_members_ |= entry->term != progress_.applied_term();
+  progress_.record_applied(*entry);
+  if (const auto write = decode_node_request(*entry); write && write->sequence)
+    apply_write(*entry, *write);
+  else
+    apply_control_entry(*entry);
+  if (returns_credit)
+    send(actors_->raft, commit_credit{});
+}
+
+void applier::apply_write(const raft::entry& entry, const node_request& write) {
+  using enum node_sessions::verdict;
+  const auto& sequence = *write.sequence;
+  const bool is_own = sequence.session == settings_.session;
+  const auto verdict = state_->apply_write(write, entry);
+  if (verdict == skip && is_own)
+    reporter_.on_skipped(host_.self, sequence.number);
+  else if (verdict == closed && is_own)
+    report_session(false);
+  if (verdict != execute)
+    return;
+  const auto& held = *state_->sessions().find_reply(sequence);
+  reporter_.on_executed(state_->sessions().owner_of(sequence.session), sequence,
+                        write.command.total_bytes() + (held ? held->size() : 0));
+  if (const auto& admin = write.admin.value; !admin) {
+    after_call(state_call::apply);
+  } else if (std::holds_alternative<remove_member>(*admin)) {
+    has_new_members_ = true;
+  } else if (state_->sessions().current(host_.self) == settings_.session) { // a replay repeats no comparison
+    publish_members(); // so that the caller knows whose hashes to expect
+    begin_hash(write.id);
+  }
+  if (is_own)
+    answer_executed_writes();
+}
+
+void applier::apply_control_entry(const raft::entry& entry) {
+  state_->apply_control_entry(entry);
+  has_new_members_ |= !std::holds_alternative<raft::no_op>(entry.payload);
+  if (const auto opening = decode_open_session(entry); opening && opening->node == host_.self)
+    report_session(opening->session == settings_.session);
+}
+
+/// The session keeps each reply until a later write acknowledges it, so a snapshot has the missing ones too.
+void applier::answer_executed_writes() {
+  for (; !awaited_.empty(); awaited_.pop_front()) {
+    const auto& [number, ticket, waiting] = awaited_.front();
+    const auto* const held = state_->sessions().find_reply({settings_.session, number});
+    if (!held)
+      return;
+    if (!waiting)
+      send(actors_->supervisor, admin_executed{ticket, node_state::admin_result_of(*held)});
+    else
+      answer(ticket, *waiting, *held ? reply{outcome::ok, **held} : reply{outcome::unknown, reply_too_large});
+  }
+}
+
+/// A node that has left the cluster has no session, and the supervisor stops it.
+void applier::report_session(bool is_answer) {
+  if (!state_->members().has_left(host_.self))
+    send(actors_->router, current_session{state_->sessions().current(host_.self), is_answer});
+}
+
+void applier::publish_members() {
+  if (std::exchange(has_new_members_, false))
+    send(actors_->supervisor, members_changed{state_->members(), progress_.applied_term()});
+}
+
+// ---- reads
+
+/// Returns the queue whose first read is next, or null if none is due.
+applier::read_queue* applier::due_reads(instant at) {
+  read_queue* due = nullptr;
+  for (auto* const queue : {&stale_reads_, &reads_}) {
+    if (queue->reads.empty())
+      continue;
+    const auto& read = queue->reads.front();
+    const bool has_time = progress_.applied_time() >= read.min_time;
+    const bool is_best = has_time && progress_.applied() >= read.wanted_index;
+    const bool may_settle =
+        at >= read.patient_until && (has_time || (entries_.empty() && !progress_.loading()));
+    const bool is_due =
+        at >= read.request.deadline || (progress_.applied() >= read.index && (is_best || may_settle));
+    if (is_due && (!due || read.request.deadline < due->reads.front().request.deadline))
+      due = queue;
+  }
+  return due;
+}
+
+/// An exception fails only this read.
+void applier::run_next_read(instant at) {
+  auto& queue = *due_reads(at);
+  const auto request = std::move(queue.reads.front().request);
+  queue.reads.pop_front();
+  if (at >= request.deadline) {
+    answer(request.ticket, *request.caller, {outcome::no_effect, late_read_reason});
+  } else if (request.task) {
+    run_task(request);
+  } else {
+    std::string result;
+    auto failure = failure_of(read_has_thrown, [&] { result = state_->read(request.command, {}); });
+    if (result.size() > max_node_payload_bytes)
+      failure = reply_too_large;
+    after_call(state_call::read);
+    answer(request.ticket, *request.caller,
+           failure ? reply{outcome::no_effect, std::move(*failure)} : reply{outcome::ok, std::move(result)});
+  }
+  queue.finished_bytes += request.command.total_bytes();
+  if (++queue.finished >= read_tracker::window_requests / 4 ||
+      queue.finished_bytes >= read_tracker::window_bytes / 4) {
+    send(actors_->router, reads_finished{&queue == &stale_reads_, std::exchange(queue.finished, 0)});
+    queue.finished_bytes = 0;
+  }
+}
+
+void applier::run_task(const submission& request) {
+  if (!request.caller->claim())
+    return;
+  auto& task = *request.task;
+  std::optional<std::string> failure;
+  if (task.backup && backup_ && !backup_->has_failed()) {
+    failure = backup_is_running;
+  } else if (task.backup) {
+    backup_.emplace(task.backup, settings_.application);
+  } else {
+    failure = failure_of("the function has thrown: ", [&] {
+      std::exchange(task.function, nullptr)(state_->inner(), progress_.applied());
+    });
+    after_call(state_call::read);
+  }
+  const reply result = failure ? reply{outcome::no_effect, std::move(*failure)} : reply{outcome::ok, ""};
+  record_reply(request.ticket, result);
+  request.caller->deliver(result);
+}
+
+// ---- answers
+
+void applier::answer(request_ticket ticket, caller& waiting, reply result) {
+  if (actors_->is_stopping || !waiting.claim())
+    return;
+  record_reply(ticket, result);
+  waiting.deliver(std::move(result));
+}
+
+/// A caller is no actor, so the trace would not show its reply.
+void applier::record_reply(request_ticket ticket, const reply& result) {
+  if (!is_message_recorded())
+    return;
+  auto id = make_request_id(host_.self, settings_.session, ticket);
+  record_output("caller", send_reply{result.outcome == outcome::no_effect
+                                         ? client_reply(client_fail{std::move(id), result.value})
+                                         : client_ok{std::move(id), result.outcome == outcome::ok
+                                                                        ? std::optional(result.value)
+                                                                        : std::nullopt}});
+}
+
+} // namespace troupe::actors

@@ -1,0 +1,113 @@
+#pragma once
+#include "actors/node/applier/backup.hpp"
+#include "actors/node/applier/execution_reporter.hpp"
+#include "actors/node/applier/node_state.hpp"
+#include "actors/node/applier/work_scheduler.hpp"
+#include "actors/node/interfaces.hpp"
+#include "actors/runtime/actor_base.hpp"
+#include "actors/runtime/deadline_timers.hpp"
+
+namespace troupe::actors {
+
+/// The kinds of calls of a state machine that a simulator can make take time.
+enum class state_call { apply, read, load, save_part };
+
+/// The actor that owns a node's replicated state, and runs all code of the state machine. It executes entries
+/// and reads, answers its own node's callers, and saves, loads and hashes the state in parts.
+///
+/// A message only adds to its work. It then works in turns of about a millisecond, and a `work_scheduler`
+/// chooses each step.
+class applier : public actor_base<applier_actor, node_handles> {
+ public:
+  struct settings {
+    session_id session; ///< of this start
+    std::string application;
+    snapshot_options snapshots;
+    std::function<void(state_call)> after_call = nullptr; ///< for simulators
+  };
+
+  /// @param state  in its initial state, with the founders
+  applier(caf::actor_config& config, handles_ptr<node_handles> handles, std::unique_ptr<node_state> state,
+          settings own, host services);
+  const char* name() const override { return "applier"; }
+  behavior_type make_behavior() override;
+
+  /// For inspection by tests. Only valid while no actor is running.
+  wrapped_state& state() const { return *state_; }
+
+ private:
+  struct queued_entry {
+    raft::entry_ptr entry;
+    bool returns_credit = false;
+  };
+  struct read_queue {
+    std::deque<indexed_read> reads;
+    std::size_t finished = 0, finished_bytes = 0; ///< of those that the router has not been told of
+  };
+  struct pending_hash {
+    request_id comparison;
+    std::unique_ptr<snapshot_writer> view;
+    stable_hasher hasher{};
+  };
+
+  // ---- turns: applier.cpp
+  void work();
+  work_scheduler::kind_set ready_work(instant at);
+  instant take_step(work_kind kind, instant began_at);
+  void end_turn();
+  void on_progress_tick(room_level room);
+  void publish_progress();
+  void after_call(state_call kind) const;
+
+  // ---- entries
+  void on_entries(apply_entries& batch);
+  void apply_next_entry();
+  void apply_write(const raft::entry& entry, const node_request& write);
+  void apply_control_entry(const raft::entry& entry);
+  void answer_executed_writes();
+  void report_session(bool is_answer);
+  void publish_members();
+
+  // ---- reads
+  read_queue* due_reads(instant at);
+  void run_next_read(instant at);
+  void run_task(const submission& request);
+
+  // ---- answers
+  void answer(request_ticket ticket, caller& waiting, reply result);
+  void record_reply(request_ticket ticket, const reply& result);
+
+  // ---- work in parts: applier/parts.cpp
+  snapshot_options with_verifier(snapshot_options options) const;
+  void begin_load(const install_snapshot& message);
+  void load_part();
+  void on_snapshot_loaded();
+  void begin_snapshot_if_due();
+  void on_snapshot_written(const snapshot_written& response);
+  void report_snapshot(bool has_failed, bool is_out_of_space);
+  void begin_hash(const request_id& comparison);
+  void hash_part();
+
+  std::unique_ptr<node_state> state_;
+  settings settings_;
+  replicated_state progress_;
+  work_scheduler scheduler_;
+  bool is_turn_pending_ = false; ///< a `next_turn` is on its way
+  deadline_timers timers_;
+
+  std::deque<queued_entry> entries_;
+  instant first_entry_since_;         ///< when the first of those became the first
+  std::deque<awaited_write> awaited_; ///< in the order of their numbers
+  execution_reporter reporter_;
+  bool has_new_members_ = false; ///< the supervisor has not got them yet
+  read_queue reads_, stale_reads_;
+
+  bool load_returns_credit_ = false;
+  room_level room_ = room_level::ample;
+  bool has_snapshot_failed_ = false; ///< as the supervisor was last told
+  instant snapshot_retry_at_ = never;
+  std::optional<backup_producer> backup_;
+  std::optional<pending_hash> hash_;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,147 @@
+// The applier's work in parts: loading, saving and hashing the state.
+
+#include "actors/node/applier.hpp"
+#include "actors/node/problems.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::actors {
+
+namespace {
+
+/// A log that lacks room is compacted once it has this part of its usual length.
+constexpr double early_snapshot_backlog = 0.25;
+
+/// Loads a snapshot into a second state machine, before it replaces the log.
+struct load_verifier final : raft::snapshot_reader {
+  explicit load_verifier(const snapshottable& verified) : state(verified) {}
+  std::optional<std::string> read(std::string_view chunk, bool is_last) override {
+    std::optional<std::string> error;
+    const auto failure = failure_of("it has thrown: ", [&] {
+      if (!inner)
+        inner = state.make_snapshot_reader();
+      error = inner->read(chunk, is_last);
+    });
+    return failure ? failure : error;
+  }
+  const snapshottable& state;
+  std::unique_ptr<raft::snapshot_reader> inner;
+};
+
+} // namespace
+
+// ---- loading
+
+/// The snapshot replaces the entries that are still waiting, and any other that is being loaded.
+void applier::begin_load(const install_snapshot& message) {
+  if (actors_->is_stopping)
+    return;
+  auto credits = std::ranges::count(std::exchange(entries_, {}), true, &queued_entry::returns_credit);
+  for (credits += std::exchange(load_returns_credit_, message.returns_credit) ? 1 : 0; credits > 0; --credits)
+    send(actors_->raft, commit_credit{});
+  if (backup_)
+    backup_->drop_view();
+  hash_.reset();
+  progress_.begin_load(message);
+}
+
+void applier::load_part() {
+  const auto index = progress_.loading()->snapshot->last_index;
+  if (const auto error = progress_.load_chunk())
+    throw std::runtime_error(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
+  if (!progress_.loading())
+    on_snapshot_loaded();
+}
+
+void applier::on_snapshot_loaded() {
+  state_->inner().on_snapshot_loaded(progress_.applied());
+  after_call(state_call::load);
+  host_.log(log_level::info, fmt::format("loaded a snapshot up to index {}", progress_.applied().value));
+  first_entry_since_ = now();
+  has_new_members_ = true;
+  report_snapshot(false, false);
+  report_session(true);
+  answer_executed_writes();
+  const auto& sessions = state_->sessions();
+  for (const auto* const list : {&state_->members().members(), &state_->members().leaving()})
+    for (const auto& member : *list)
+      reporter_.on_loaded(member.id, sessions.current(member.id), sessions.last_executed(member.id));
+  if (std::exchange(load_returns_credit_, false))
+    send(actors_->raft, commit_credit{});
+}
+
+// ---- saving
+
+snapshot_options applier::with_verifier(snapshot_options options) const {
+  options.make_verifier = [this] { return std::make_unique<load_verifier>(*state_); };
+  return options;
+}
+
+/// A log that is stalled takes no further entries, which would make a snapshot due. A snapshot that is taken
+/// for a lack of room keeps no entries for lagging followers.
+void applier::begin_snapshot_if_due() {
+  if (actors_->is_stopping || progress_.is_snapshotting() || progress_.loading() ||
+      progress_.applied() == progress_.last_snapshot().index)
+    return;
+  const bool lacks_room =
+      room_ != room_level::ample && progress_.snapshot_backlog() >= early_snapshot_backlog;
+  const bool is_stuck = room_ == room_level::stalled && entries_.empty() && !has_snapshot_failed_;
+  if (lacks_room || is_stuck || (snapshot_retry_at_ != never && now() >= snapshot_retry_at_))
+    progress_.begin_snapshot(0);
+  else
+    progress_.maybe_begin_snapshot();
+}
+
+void applier::on_snapshot_written(const snapshot_written& response) {
+  const bool was_snapshotting = progress_.is_snapshotting();
+  auto snapshot = progress_.on_part_written(response);
+  const bool is_complete = snapshot.has_value();
+  if (is_complete) {
+    const auto& saved = progress_.last_snapshot();
+    host_.log(log_level::info, fmt::format("saved a snapshot up to index {}, of {} bytes", saved.index.value,
+                                           saved.stored_bytes));
+    send(actors_->raft, std::move(*snapshot));
+    room_ = room_level::ample; // until the next tick knows better
+    publish_progress();
+  }
+  if (was_snapshotting && !progress_.is_snapshotting())
+    report_snapshot(!is_complete, response.is_out_of_space);
+}
+
+void applier::report_snapshot(bool has_failed, bool is_out_of_space) {
+  snapshot_retry_at_ = is_out_of_space ? now() + snapshot_retry_interval : never;
+  snapshot_outcome outcome{"", is_out_of_space};
+  if (is_out_of_space)
+    outcome.problem = "the last snapshot did not fit on the disk";
+  else if (has_failed)
+    outcome.problem = fmt::format("the state machine cannot load its own snapshot ({})",
+                                  progress_.verification_error().value());
+  if (std::exchange(has_snapshot_failed_, has_failed) || has_failed)
+    send(actors_->supervisor, std::move(outcome));
+}
+
+// ---- hashing
+
+/// A view can be a copy of the whole state, so the previous one is finished first.
+void applier::begin_hash(const request_id& comparison) {
+  while (hash_ && !actors_->is_stopping) {
+    hash_part();
+    publish_progress();
+  }
+  if (!actors_->is_stopping)
+    hash_ = pending_hash{comparison, state_->inner().take_snapshot()};
+}
+
+void applier::hash_part() {
+  if (hash_->view->is_abandoned())
+    return hash_.reset();
+  std::string part;
+  const bool is_last = hash_->view->write_chunk(part, checksum_chunk_bytes);
+  hash_->hasher.add(part);
+  if (!is_last)
+    return;
+  send(actors_->supervisor, state_hash{hash_->comparison, hash_->hasher.value()});
+  hash_.reset();
+}
+
+} // namespace troupe::actors

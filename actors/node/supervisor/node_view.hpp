@@ -1,0 +1,33 @@
+#pragma once
+// What the supervisor knows of its node, from the messages of the other actors.
+
+#include "actors/node/directory/founding.hpp"
+#include "actors/node/messages.hpp"
+#include "actors/node/supervisor/health_monitor.hpp"
+
+namespace troupe::actors {
+
+struct node_view {
+  node_identity identity;
+  replica_id self;
+  session_id session; ///< of this start
+  bool is_restored = false;
+  node_members members; ///< as the applier has applied them
+  connection_table connections = {};
+  raft::soft_state raft = {};
+  node_health health = {};
+  room_level room = room_level::ample;
+  snapshot_outcome last_snapshot = {};
+
+  bool leads() const { return raft.leader == self; }
+  /// Whether the applier has applied the entry of this start, and so all earlier ones.
+  bool has_started() const {
+    const auto* const own = members.find_any(self);
+    return own && own->session == session;
+  }
+  std::string name_of(replica_id id) const {
+    return id == self ? identity.name : connections.name_of(id, members);
+  }
+};
+
+} // namespace troupe::actors
