@@ -19,9 +19,21 @@
 #include <future>
 #include <map>
 #include <memory>
+#include <stdexcept>
 #include <string>
 
 namespace troupe {
+
+/// The addresses of members, by name. Unlike a plain map, it refuses a list that repeats a name.
+struct member_addresses : std::map<std::string, std::string> {
+  member_addresses() = default;
+  member_addresses(map addresses) : map(std::move(addresses)) {}
+  /// @throws std::invalid_argument
+  member_addresses(std::initializer_list<value_type> list) : map(list) {
+    if (size() != list.size())
+      throw std::invalid_argument("node_options.initial_cluster: lists a name twice");
+  }
+};
 
 /// The configuration of a `node`. The first five fields are required. A name consists of 1 to 64 letters,
 /// digits, dots, hyphens and underscores. A duration is at most a day.
@@ -38,7 +50,7 @@ struct node_options {
   /// list, they found a cluster. Otherwise an empty directory joins the cluster of any listed node, in place
   /// of a silent member of its name. The list may change between starts, except for this node's own address.
   /// A host name is resolved whenever a node connects.
-  std::map<std::string, std::string> initial_cluster;
+  member_addresses initial_cluster;
   /// The directory for the log and the snapshots. It is created if necessary, and belongs to this node alone.
   std::filesystem::path data;
 

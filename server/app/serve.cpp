@@ -1,5 +1,6 @@
 #include "server/app/serve.hpp"
 
+#include "actors/clock_lag.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "actors/net/actor_thread.hpp"
 #include "app/any_storage.hpp"
@@ -248,7 +249,7 @@ cluster::peer_info running_server::describe_self() const {
 }
 
 actors::server_setup running_server::setup() {
-  auto host = host_;
+  auto host = actors::with_clock_lag(host_, arguments_.data_dir);
   host.recorder = &recorder_;
   host.describe_exception = std::bind_front(&running_server::describe_exception, this);
   // Otherwise the dashboard serves only local clients, and the peers are remote.

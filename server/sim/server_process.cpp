@@ -80,6 +80,7 @@ actors::server_setup server_process::make_setup() {
   setup.raft.max_chunk_bytes = std::min(setup.raft.max_chunk_bytes, settings.max_chunk_bytes);
   setup.raft.max_append_bytes = std::min(setup.raft.max_append_bytes, settings.max_append_bytes);
   setup.clients.topology = settings.topology;
+  setup.clients.certificates.auth_clients = resp::certificate_policy::mode::login; // see `virtual_sockets`
   setup.clients.write_window = settings.write_window;
   if (settings.advertises_hosts) {
     setup.clients.advertised.host = setup.clients.advertised_peer.host = cluster_.place().host_of(node_.id);

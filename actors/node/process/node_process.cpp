@@ -2,6 +2,7 @@
 
 #include "actors/node/process/node_process.hpp"
 
+#include "actors/clock_lag.hpp"
 #include "actors/node/problems.hpp"
 
 #include <boost/asio/post.hpp>
@@ -63,7 +64,7 @@ void node::process::start() try {
                                  .raft_thread = raft_thread.actors(),
                                  .applier_thread = applier_thread.actors(),
                                  .make_state = options_.make_state,
-                                 .host = make_host(),
+                                 .host = actors::with_clock_lag(make_host(), data_path_),
                                  .raft = raft,
                                  .snapshots = {.snapshot_after_bytes = options_.snapshot_after_bytes},
                                  .timeout = options_.timeout,

@@ -143,7 +143,7 @@ void apply_redis_defaults(directive_map& directives) {
   if (const auto tls_port = directives.find("tls-port");
       tls_port != directives.end() && tls_port->second != "0") {
     directives.erase("port");                          // Troupe has one client port
-    directives.try_emplace("tls-auth-clients", "yes"); // or a certificate would replace the password
+    directives.try_emplace("tls-auth-clients", "yes"); // the default of Redis
   } else {
     std::erase_if(directives, [](const auto& directive) { return directive.first.starts_with("tls-"); });
   }
