@@ -94,7 +94,7 @@ void remove_stale_records(const fs::path& directory, const record_prefixes& pref
   const auto sockets = list_udp_sockets(); // after the names, so that it has the socket of each live record
   for (const auto& name : names) {
     const auto is_its_socket = [&](const udp_socket_entry& entry) {
-      return name.starts_with(prefixes.network + entry.inode + '_');
+      return name.starts_with(fmt::format("{}{}_", prefixes.network, entry.inode));
     };
     if (!name.starts_with(prefixes.boot) ||
         (name.starts_with(prefixes.network) && std::ranges::none_of(sockets, is_its_socket)))

@@ -84,6 +84,17 @@ TEST_CASE_FIXTURE(workspace, "the page of a failed run is as private as its trac
     CHECK(is_private("troupe-failures/simple-1-1." + extension));
 }
 
+TEST_CASE_FIXTURE(workspace, "a diagnosis that quotes a private source file is private") {
+  write("raft.py", file_contents(TROUPE_TEST_DIR "/../docs/examples/flaky/replica.py"));
+  write("mine", "#!/bin/sh\nexec /usr/bin/python3 raft.py \"$@\"\n");
+  CHECK(run("chmod 755 mine; chmod 600 raft.py; "
+            "troupe-sim diagnose --replica ./mine --seed 1 --only long-old-log --json report")
+            .status == 1);
+  CHECK(contains(file_contents(*this / "report"), "stored[self.majority]"));
+  CHECK(is_private("report"));
+  CHECK(is_private("troupe-failures/index.html"));
+}
+
 TEST_CASE_FIXTURE(workspace, "a page may have the name of its drill, and may go to a named pipe") {
   write("d.txt", drill);
   CHECK(run("troupe-sim drill d.txt --html d").status == 0);

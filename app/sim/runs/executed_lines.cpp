@@ -1,5 +1,6 @@
 #include "app/sim/runs/executed_lines.hpp"
 
+#include "app/output_file.hpp"
 #include "app/sim/processes/preload/shared_state.hpp"
 #include "app/sim/processes/process_cluster.hpp"
 #include "app/sim/system/scratch_directory.hpp"
@@ -82,6 +83,7 @@ std::vector<std::string> read_source(const std::string& path) {
   std::vector<std::string> lines;
   if (std::error_code error; std::filesystem::file_size(path, error) > max_file_bytes)
     return lines;
+  app::protect_inputs({path}); // the reports quote it
   std::ifstream file(path);
   for (std::string line; std::getline(file, line);) {
     std::string text;
