@@ -68,10 +68,10 @@ bool aims_at_leader(event_type type) {
 
 /// Says why the scenario's faults have not been tested; empty if they have. If only some found no target, as
 /// during an election, the others still test the replicas.
-std::string find_missing_faults(const run_stats& stats) {
+std::string find_missing_faults(const scenario& scenario, const run_stats& stats) {
   using enum event_type;
   bool has_skipped = false;
-  bool has_injected = false;
+  bool has_injected = scenario.drops > 0;
   for (const auto& event : stats.events) {
     if (aims_at_leader(event.type) && !stats.has_had_leader)
       return fmt::format("no replica ever named a leader, so {} had no target", to_string(event.type));
@@ -91,7 +91,7 @@ std::vector<std::string> find_untested(const scenario& scenario, const run_stats
     untested.emplace_back("no request succeeded, so there was nothing to check");
   else if (needs_get && stats.gets_ok == 0)
     untested.emplace_back("no get succeeded, so no value was checked");
-  if (auto reason = find_missing_faults(stats); !reason.empty())
+  if (auto reason = find_missing_faults(scenario, stats); !reason.empty())
     untested.push_back(std::move(reason));
   return untested;
 }
