@@ -294,9 +294,10 @@ void file_sink::writer_loop() {
     auto error = error_;
     lock.unlock(); // do not block producers during I/O
     text.clear();
-    print(records, text);
-    if (error.empty())
+    if (error.empty()) { // otherwise the last line would wait for records that are dropped anyway
+      print(records, text);
       error = write_text_to_file(text += last_line);
+    }
     if (!error.empty() && !last_line.empty())
       replace_end_of_file(last_line);
     lock.lock();
