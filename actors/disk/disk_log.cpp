@@ -568,6 +568,7 @@ std::size_t disk_log::limit_to_snapshot_room(std::size_t segment_bytes, std::siz
   const auto free = keeps_snapshot_room_ ? files_.free_bytes() : unlimited_bytes;
   if (free == unlimited_bytes)
     return segment_bytes;
+  report_log_space(); // this batch may have published a snapshot
   const std::lock_guard lock(space_mutex_);
   const auto staged = space_.unfinished_bytes + space_.finished_bytes;
   space_.space_bytes = free + staged + space_.file_bytes;

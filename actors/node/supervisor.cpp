@@ -81,6 +81,7 @@ supervisor::behavior_type supervisor::make_behavior() {
 void supervisor::on_message(replica_id from, const supervisor_message& message) {
   const overloaded handlers{
       [&](const member_report& report) {
+        node_.health.reports[from] = report;
         health_.on_report(from, report, std::ranges::count(log_.voters, from) > 0, now());
       },
       [&](const cluster::clock_request& request) { send_to(from, clock_.respond(request, now())); },
@@ -212,7 +213,8 @@ void supervisor::publish_conditions() {
   std::size_t with_room = log_.voters.size();
   for (const auto voter : log_.voters) {
     const auto report = node_.health.reports.find(voter);
-    const bool is_heard = report != node_.health.reports.end();
+    const bool is_heard =
+        report != node_.health.reports.end() && std::ranges::count(conditions.reachable, voter) > 0;
     if (voter == node_.self || is_heard)
       conditions.voters.push_back(voter);
     if (voter == node_.self ? node_.room >= room_level::exhausted : is_heard && report->second.is_full)

@@ -254,21 +254,23 @@ TEST_CASE_FIXTURE(unruly_fixture, "node: four applies of two seconds cause no el
 TEST_CASE_FIXTURE(unruly_fixture, "node: an apply that hangs costs its node the leadership, and shows") {
   max_call_time = 500ms;
   const auto first = start_all();
-  CHECK(execute(first, {"HANG", name_of(first)}) == "1"); // the next leader answers
-  CHECK(leader() != first);
+  const auto other = (first + 1) % size;
+  CHECK(execute(other, {"HANG", name_of(first)}) == "1");
   await_problem(first, "a call of the state machine has not returned within 0.5 s");
-  CHECK(execute(first, {"ADD"}) == "2");
+  CHECK(eventually([&] { return leader() != first; }));
+  CHECK(execute(other, {"ADD"}) == "2");
   controls->hangs = false;
+  CHECK(execute(first, {"ADD"}) == "3");
   CHECK(eventually([&] { return nodes.at(first)->status().problem.empty(); }));
 }
 
 TEST_CASE_FIXTURE(unruly_fixture, "node: an apply that throws stops its node, and the others go on") {
   const auto first = start_all();
   const auto other = (first + 1) % size;
-  CHECK(execute(first, {"THROW", name_of(first)}) == "unknown: the node has stopped: router: out of ink");
+  CHECK(execute(first, {"THROW", name_of(first)}) == "unknown: the node has stopped: applier: out of ink");
   CHECK(nodes.at(first)->status().phase == node_phase::stopped);
   CHECK_FALSE(nodes.at(first)->wait_until_ready());
-  CHECK(execute(first, {"GET"}) == "no_effect: the node has stopped: router: out of ink");
+  CHECK(execute(first, {"GET"}) == "no_effect: the node has stopped: applier: out of ink");
   CHECK(execute(other, {"ADD"}) == "2");
   nodes.at(first).reset();
   CHECK(*stops == 1);

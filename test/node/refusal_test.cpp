@@ -280,6 +280,11 @@ TEST_CASE_FIXTURE(node_fixture, "node: members may be listed by host name, and l
   intruder(0).send_and_await_close("garbage");
 }
 
+TEST_CASE("node: a list of members must not repeat a name") {
+  CHECK_THROWS_WITH(member_addresses({{"a", "127.0.0.1:1"}, {"b", "127.0.0.1:2"}, {"a", "127.0.0.1:3"}}),
+                    doctest::Contains("lists a name twice"));
+}
+
 TEST_CASE_FIXTURE(node_fixture, "node: a founder that spells the addresses differently is told so") {
   const auto port = [](std::size_t n) { return 20'000 + 3 * (::getpid() % 3'000) + static_cast<int>(n); };
   adjust = [&](node_options& options) {
