@@ -387,8 +387,11 @@ void disk_log::append(const batch& pending) {
   const auto batch_bytes = batch_record_bytes + records.size();
   if (offset_ + batch_bytes + batch_record_bytes > segments_.back().file_bytes) {
     files_.sync(segments_.back().name); // only the last segment may have a torn marker
+    // Waiting helps only if there are committed entries that a further snapshot can replace.
+    const auto covered =
+        pending.snapshots.empty() ? stored_base_.index : pending.snapshots.back()->last_index;
     begin_segment(segments_.back().number + 1, batch_bytes, bytes_to_keep_free(pending),
-                  pending.has_data && pending.commit > stored_base_.index);
+                  pending.has_data && pending.commit > covered);
   }
   const auto& name = segments_.back().name;
   // Copying a small batch saves a system call. A large one must not be in memory twice.

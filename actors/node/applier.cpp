@@ -137,6 +137,8 @@ instant applier::take_step(work_kind kind, instant began_at) {
 
 void applier::on_progress_tick(room_level room) {
   room_ = room;
+  if (room == room_level::stalled && has_snapshot_failed_) // no further entry would make the next attempt due
+    snapshot_retry_at_ = std::min(snapshot_retry_at_, now() + snapshot_retry_interval);
   publish_progress();
   if (auto report = reporter_.end_period(); !report.list.empty() || !report.skipped.empty())
     send(actors_->router, std::move(report));

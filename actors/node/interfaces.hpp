@@ -5,7 +5,8 @@
 #include "actors/interfaces.hpp"
 #include "actors/node/messages.hpp"
 
-TROUPE_MESSAGE_TYPES(troupe_node_actors, 3770, actors::peer_connected, actors::peer_events, actors::from_node,
+// These ids must end before those of caf_handle.hpp, which begin at 3790.
+TROUPE_MESSAGE_TYPES(troupe_node_actors, 3755, actors::peer_connected, actors::peer_events, actors::from_node,
                      actors::to_node, actors::join_response, actors::submitted, actors::from_router,
                      actors::node_conditions, actors::execution_report, actors::current_session,
                      actors::reads_finished, actors::router_tick, admit_member, actors::apply_entries,

@@ -101,7 +101,7 @@ void applier::on_snapshot_written(const snapshot_written& response) {
     host_.log(log_level::info, fmt::format("saved a snapshot up to index {}, of {} bytes", saved.index.value,
                                            saved.stored_bytes));
     send(actors_->raft, std::move(*snapshot));
-    room_ = room_level::ample; // until the next tick knows better
+    room_ = room_ == room_level::stalled ? room_level::tight : room_level::ample; // until the next tick
     publish_progress();
   }
   if (was_snapshotting && !progress_.is_snapshotting())

@@ -92,6 +92,8 @@ void forwarder::on_session(const current_session& report, instant now) {
     replaces_ = report.session;
     if (report.is_answer && std::exchange(is_opening_sent_, false))
       retransmit_at_ = now;
+  } else if (report.is_answer) { // a snapshot does not show which writes were skipped
+    release_up_to(UINT64_MAX, now);
   }
 }
 

@@ -149,6 +149,15 @@ TEST_CASE_FIXTURE(forwarder_fixture,
   CHECK(subject.next_deadline() == never);
 }
 
+TEST_CASE_FIXTURE(forwarder_fixture,
+                  "forwarder: after a snapshot, it sends the writes that may have been skipped") {
+  submit(2);
+  poll();
+  execute(1);
+  subject.on_session({session, true}, now);
+  CHECK(poll() == "w2/1");
+}
+
 TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it ignores the progress of an earlier start") {
   submit();
   poll();
