@@ -54,7 +54,7 @@ void check_uncounted_downtime() {
     REQUIRE(cluster.time_error() == 0);
     cluster.stop_all_for(20s);
     cluster.set_clock_skew({1}, 24h);
-    for (std::uint16_t id = 0; id <= Size / 2; ++id)
+    for (std::uint16_t id = 0; id <= std::uint16_t{Size / 2}; ++id)
       cluster.start({id});
     const auto error = cluster.time_error();
     REQUIRE(error <= -20);

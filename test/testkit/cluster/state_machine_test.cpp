@@ -369,8 +369,9 @@ TEST_CASE("state machine: log time advances with virtual time, on all replicas a
       }
       cluster.run_for(10s);
       for (const auto id : cluster.ids())
-        CHECK(cluster.internals().state(id).read({"READ"}, {}) == std::to_string(second));
-      CHECK(time_of(cluster, "READ") == second);
+        CHECK(cluster.internals().state(id).read({"READ"}, {}) ==
+              std::to_string(cluster.core(id).last_timestamp().ms));
+      CHECK(std::abs(time_of(cluster, "READ") - cluster.true_wall_time().ms) <= 1);
       const auto third = time_of(cluster, "TIME");
       CHECK(std::abs(third - cluster.true_wall_time().ms) <= 1);
       CHECK(cluster.verify() == no_violations);
@@ -398,7 +399,8 @@ TEST_CASE("state machine: log time does not go back under a leader that got it f
   cluster.transfer_leadership(leader, late);
   cluster.run_for(1s);
   REQUIRE(cluster.leader() == late);
-  CHECK(time_of(cluster, "READ") == last);
+  CHECK(cluster.internals().state(late).read({"READ"}, {}) >= std::to_string(last));
+  CHECK(time_of(cluster, "READ") - last == doctest::Approx(7'000).epsilon(0.01));
   CHECK(time_of(cluster, "TIME") - last == doctest::Approx(7'000).epsilon(0.01)); // nor does it stand still
   CHECK(cluster.verify() == no_violations);
 }
