@@ -163,14 +163,19 @@ cluster_clock::skew_report cluster_clock::skews(const context& local) const {
 
 /// Measures the lag by the majority's time if there is one, so that a wrong clock of this node plays no part.
 /// A wall clock that is behind gives no lag: if it is corrected while the node is down, the correction would
-/// count as downtime.
+/// count as downtime. Without a majority, the earliest clock that is not behind stands in for it.
 void cluster_clock::update_lag(const context& local, const std::function<bool(milliseconds)>& store) {
   if (!is_synchronized_)
     end_disagreement(local);
   if (!is_synchronized_ || !store || local.now < next_store_ || !has_quorum(local))
     return;
-  const auto wall_origin =
-      agreed_origin(local, peers::synchronized).value_or(origin_of(local.wall_clock, local.now));
+  auto fallback = origin_of(local.wall_clock, local.now);
+  if (const auto earliest = cluster_origin(local) - step_threshold; fallback < earliest) {
+    const auto origins = sorted_voter_origins(local, peers::synchronized);
+    if (const auto found = std::ranges::lower_bound(origins, earliest); found != origins.end())
+      fallback = *found;
+  }
+  const auto wall_origin = agreed_origin(local, peers::synchronized).value_or(fallback);
   const auto lag = std::max(floor<milliseconds>(wall_origin - cluster_origin(local)), 0ms);
   if (std::chrono::abs(lag - lag_) <= step_threshold)
     return;

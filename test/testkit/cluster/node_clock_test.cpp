@@ -47,13 +47,14 @@ struct timed_nodes : testkit::cluster_fixture<Size> {
 
 /// Restarts a bare majority with one wrong date, so that 20 s of downtime do not count, and then all nodes.
 template <std::size_t Size>
-void check_uncounted_downtime() {
+void check_uncounted_downtime(std::chrono::hours skew) {
+  CAPTURE(skew.count());
   for (const bool is_corrected_while_down : {false, true}) {
     CAPTURE(is_corrected_while_down);
     timed_nodes<Size> cluster;
     REQUIRE(cluster.time_error() == 0);
     cluster.stop_all_for(20s);
-    cluster.set_clock_skew({1}, 24h);
+    cluster.set_clock_skew({1}, skew);
     for (std::uint16_t id = 0; id <= std::uint16_t{Size / 2}; ++id)
       cluster.start({id});
     const auto error = cluster.time_error();
@@ -75,8 +76,10 @@ void check_uncounted_downtime() {
 } // namespace
 
 TEST_CASE("node clock: a downtime that did not count is not added by the next restart") {
-  check_uncounted_downtime<3>();
-  check_uncounted_downtime<5>();
+  for (const auto skew : {24h, -24h}) {
+    check_uncounted_downtime<3>(skew);
+    check_uncounted_downtime<5>(skew);
+  }
 }
 
 TEST_CASE_TEMPLATE("node clock: a restart does not add what the running clocks were set ahead", Cluster,
