@@ -109,6 +109,15 @@ std::unique_ptr<file> open_existing_file(const std::filesystem::path& path) {
   return posix_file_system(parent_of(target), posix_file_system::access::unlocked).open(target.filename());
 }
 
+std::vector<std::filesystem::path> ancestors_of(const std::string& path) {
+  std::vector<std::filesystem::path> ancestors;
+  std::error_code ignored; // using the path reports the error
+  auto next = std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
+  while (next.has_relative_path())
+    ancestors.push_back(next = next.parent_path());
+  return ancestors;
+}
+
 bool is_absent_or_empty(const std::string& directory) {
   return is_absent(directory) ||
          posix_file_system(directory, posix_file_system::access::unlocked).list().empty();

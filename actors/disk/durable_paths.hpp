@@ -7,6 +7,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace troupe::disk {
 
@@ -47,6 +48,9 @@ std::unique_ptr<file> open_existing_file(const std::filesystem::path& path);
 
 /// Whether `directory` is absent, or contains only entries that posix_file_system::list() skips.
 bool is_absent_or_empty(const std::string& directory);
+
+/// The directories that contain `path`, without symbolic links.
+std::vector<std::filesystem::path> ancestors_of(const std::string& path);
 
 /// Creates `directory` and its missing parents with mode 0700, and syncs their directory entries.
 void create_private_directories(const std::filesystem::path& directory);

@@ -177,16 +177,6 @@ bool holds_log(const std::filesystem::path& directory) {
   });
 }
 
-/// The directories that contain `path`, without symbolic links.
-std::vector<std::filesystem::path> ancestors_of(const std::string& path) {
-  std::vector<std::filesystem::path> ancestors;
-  std::error_code ignored; // using the path reports the error
-  auto next = std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
-  while (next.has_relative_path())
-    ancestors.push_back(next = next.parent_path());
-  return ancestors;
-}
-
 } // namespace
 
 void require_safe_target(const std::string& target, const std::string& source) {
@@ -194,7 +184,7 @@ void require_safe_target(const std::string& target, const std::string& source) {
     throw app::usage_error(fmt::format("{} already exists and is not empty", target));
   std::error_code ignored;
   // A node would take a subdirectory for one of its own files, such as the manifest `backup`.
-  for (const auto& outer : ancestors_of(target))
+  for (const auto& outer : disk::ancestors_of(target))
     if (holds_log(outer) || std::filesystem::equivalent(outer, source, ignored))
       throw app::usage_error(
           fmt::format("{} is inside {}, which is a data directory or a backup: choose a directory outside it",
@@ -202,7 +192,7 @@ void require_safe_target(const std::string& target, const std::string& source) {
   if (source.empty())
     return;
   const auto leftover = target.substr(0, target.find_last_not_of('/') + 1) + ".unfinished-copy";
-  for (const auto& outer : ancestors_of(source + "/file"))
+  for (const auto& outer : disk::ancestors_of(source + "/file"))
     if (std::filesystem::equivalent(outer, leftover, ignored))
       throw app::usage_error(
           fmt::format("writing {} would delete {}: choose another name for one of them", target, source));

@@ -6,6 +6,7 @@
 #include "server/app/process/shutdown_latch.hpp"
 #include "server/app/security/saved_users.hpp"
 #include "server/app/waiting_node.hpp"
+#include "server/disk/backup_manifest.hpp"
 #include "server/peer/identity_check.hpp"
 #include "server/store/dispatch/command_info.hpp"
 
@@ -38,7 +39,15 @@ disk::lifecycle::logger make_lifecycle_logger(const actors::host& host) {
 
 /// Locking a directory creates a file in it, which a backup must not get, and a read-only one cannot.
 void refuse_backup_before_locking(const std::string& directory) {
-  if (std::error_code ignored; !std::filesystem::is_directory(directory, ignored))
+  std::error_code ignored;
+  if (disk::is_absent_or_empty(directory))
+    for (const auto& outer : disk::ancestors_of(directory))
+      if (std::filesystem::is_regular_file(outer / disk::backup_manifest::type_name, ignored) &&
+          std::filesystem::exists(outer / disk::identity_name, ignored))
+        throw usage_error(
+            fmt::format("{} is inside {}, which is a backup: choose a data directory outside it", directory,
+                        outer.string()));
+  if (!std::filesystem::is_directory(directory, ignored))
     return;
   disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
   disk::refuse_backup(files);

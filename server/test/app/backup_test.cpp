@@ -122,6 +122,8 @@ TEST_CASE("backup: a server leaves a backup untouched, and names restore") {
   for (const std::string options : {"", " --name a --initial-cluster a=127.0.0.1:1,b=127.0.0.1:2"})
     check_failure(run_server_command(fmt::format("--port 0 --data {}{}", backup, options), "timeout 10"), 2,
                   "troupe-admin restore " + backup);
+  check_failure(run_server_command(fmt::format("--port 0 --data {}/a/b", backup), "timeout 10"), 2,
+                "is inside");
   CHECK(list_files() == before);
   require_success(run("verify", backup));
 }
