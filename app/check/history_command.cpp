@@ -4,6 +4,7 @@
 #include "app/check/command.hpp"
 #include "app/check/history_report.hpp"
 #include "app/output_file.hpp"
+#include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/transactions/read.hpp"
 
 #include <CLI/CLI.hpp>
@@ -80,8 +81,9 @@ checked_file check_history_file(const std::string& path, const history_options& 
         throw usage_error(fmt::format("{}: has lists, to which --initial-value does not apply", path));
       const auto history = transactions::read(text);
       file.operations = history.transactions.size();
-      file.has_success = std::ranges::count(history.transactions, history::completion::ok,
-                                            &transactions::transaction::completion) > 0;
+      if (std::ranges::count(history.transactions, history::completion::ok,
+                             &transactions::transaction::completion) == 0)
+        file.missing_success = "no operation succeeded";
       file.txn_result = transactions::check(history, time_limit);
       return file;
     }
@@ -89,8 +91,7 @@ checked_file check_history_file(const std::string& path, const history_options& 
     auto operations = history::read(text, explicit_format);
     file.format = explicit_format ? *explicit_format : *history::detect_format(text);
     file.operations = operations.size();
-    file.has_success =
-        std::ranges::count(operations, history::completion::ok, &history::operation::completion) > 0;
+    file.missing_success = trace::find_missing_success(operations);
     history::check_limits limits;
     limits.time = time_limit;
     limits.memory_bytes = options.memory_mib * mebibyte;
@@ -111,7 +112,7 @@ checked_file check_history_file(const std::string& path, const history_options& 
 exit_status status_of(const checked_file& file) {
   if (!file.error.empty())
     return bad_input;
-  if (!file.has_success)
+  if (!file.missing_success.empty())
     return check_unknown;
   if (file.txn_result)
     return file.txn_result->is_strictly_serializable() ? check_passed : check_failed;

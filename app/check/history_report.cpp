@@ -14,7 +14,7 @@ namespace {
 
 using history::verdict;
 
-constexpr std::string_view nothing_succeeded = "no operation succeeded, so there is nothing to check";
+constexpr auto nothing_to_check = ", so there is nothing to check";
 
 std::string indented(std::string_view text) {
   std::string out;
@@ -106,10 +106,10 @@ void put(json_writer& out, const checked_file& file) {
     out.member("error", file.error);
     if (file.error_line > 0)
       out.member("line", file.error_line);
-  } else if (!file.has_success) {
+  } else if (!file.missing_success.empty()) {
     out.member("format", file.txn_result ? list_append : to_string(file.format));
     out.member("verdict", to_string(verdict::unknown));
-    out.member("unknown_reason", nothing_succeeded);
+    out.member("unknown_reason", file.missing_success + nothing_to_check);
   } else if (file.txn_result) {
     put(out, *file.txn_result, file.operations);
   } else {
@@ -120,8 +120,9 @@ void put(json_writer& out, const checked_file& file) {
 } // namespace
 
 std::string format_text(const checked_file& file) {
-  if (!file.has_success)
-    return fmt::format("{}: {}\n  {}\n", file.path, to_string(verdict::unknown), nothing_succeeded);
+  if (!file.missing_success.empty())
+    return fmt::format("{}: {}\n  {}\n", file.path, to_string(verdict::unknown),
+                       file.missing_success + nothing_to_check);
   if (file.txn_result)
     return format_txn_result(file);
   const auto& result = file.result;

@@ -15,7 +15,7 @@ struct checked_file {
   std::string path;
   history::format format = history::format::troupe;
   std::size_t operations = 0;
-  bool has_success = true; ///< without one, any store would pass, so the verdict is unknown
+  std::string missing_success; ///< why any store would pass, so that the verdict is unknown
   history::check_result result;
   /// Set instead of `format` and `result` for a list-append history.
   std::optional<transactions::check_result> txn_result;

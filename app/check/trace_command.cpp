@@ -50,8 +50,8 @@ exit_status report_pass(const trace::timeline& merged, const trace::client_histo
                         std::string_view verdict) {
   if (const auto damage = trace::find_damage(merged); !damage.empty())
     return report_unknown(damage);
-  if (!trace::has_success(clients))
-    return report_unknown("no client operation succeeded, so there is nothing to check");
+  if (const auto reason = trace::find_missing_success(clients); !reason.empty())
+    return report_unknown(reason + ", so there is nothing to check");
   fmt::print("{} client operations: {}\n", std::max(clients.observations.size(), clients.operations.size()),
              verdict);
   return check_passed;

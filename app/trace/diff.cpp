@@ -2,6 +2,7 @@
 
 #include "app/output_file.hpp"
 #include "app/trace/command.hpp"
+#include "testkit/check/trace/completeness.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -69,6 +70,8 @@ exit_status diff(const diff_options& options) {
   if (i == lines_a.size() && i == lines_b.size()) {
     if (i == 1)
       throw usage_error("the traces have no events, so there is nothing to compare");
+    if (const auto damage = trace::find_damage(trace::read(text_a, options.path_a)); !damage.empty())
+      throw usage_error(damage + ", so the runs cannot be compared");
     fmt::print("traces are identical ({} events)\n", i - 1);
     return success;
   }

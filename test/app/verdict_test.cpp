@@ -37,8 +37,10 @@ TEST_CASE_FIXTURE(verdict_directory, "a workload without answers is inconclusive
   for (const auto* defect : {"mute", "ignores-gets", "correct"})
     link_replica(*this, "minimal.py", defect);
   expect_unknown("troupe-sim --replica ./mute w.json --trace t", "no request succeeded");
-  expect_unknown("troupe-check trace t", "unknown: no client operation succeeded");
-  expect_unknown("troupe-sim --replica ./ignores-gets w.json", "no get succeeded");
+  expect_unknown("troupe-check trace t", "unknown: no operation succeeded");
+  expect_unknown("troupe-sim --replica ./ignores-gets w.json --trace puts", "no get succeeded");
+  expect_unknown("troupe-check trace puts", "unknown: no get succeeded");
+  expect_unknown("troupe-trace export --to history puts | troupe-check history -", "no get succeeded");
   CHECK_FALSE(contains(run_printed(*this, "troupe-sim --replica ./mute w.json").out, "run passed"));
   expect_pass("troupe-sim --replica ./correct w.json --trace t && troupe-check trace t");
 }
@@ -92,6 +94,8 @@ TEST_CASE_FIXTURE(verdict_directory, "a part of a trace neither passes nor becom
       CHECK((file_contents(*this / "h") == "an earlier history"));
     }
   expect_unknown("troupe-check trace cut", "cut is missing the end");
+  expect_unknown("troupe-trace diff damaged damaged", "damaged is damaged");
+  expect_unknown("troupe-trace diff cut cut", "cut is missing the end");
   expect_unknown("head -n 1 whole > empty; troupe-trace diff empty empty", "nothing to compare");
 }
 

@@ -43,8 +43,8 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   const auto mark_if_vacuous = [&] {
     if (!trace::find_damage(timeline).empty())
       mark_incomplete();
-    else if (!trace::has_success(observed))
-      mark_unchecked("no operation succeeded");
+    else if (const auto reason = trace::find_missing_success(observed); !reason.empty())
+      mark_unchecked(reason);
   };
   if (observed.is_truncated || trace::find_mid_run_start(timeline) ||
       !trace::missing_members(timeline.files()).empty())

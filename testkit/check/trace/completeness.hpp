@@ -7,11 +7,13 @@
 
 namespace troupe::trace {
 
-/// Whether any request has succeeded. If none has, any store would pass.
-bool has_success(const client_history& clients);
+/// Says why any store would pass with these operations; empty if that is not so.
+std::string find_missing_success(const history::operations& operations);
+std::string find_missing_success(const client_history& clients);
 
 /// Says which file is damaged or cut off; empty if none is. The file of a single process may lack its end
 /// record, because processes get killed.
+std::string find_damage(const recording& file);
 std::string find_damage(const timeline& timeline);
 
 /// Says why the trace may lack client operations of its run; empty if it has them all.
