@@ -2,7 +2,9 @@
 
   cpu        CPU time of all three processes for each write, with 1, 16 and 64 in flight. It takes turns with
              troupe-server's INCR, NuRaft's raft_bench and libraft, if their options are given
-  read       the time of a lone read, at the leader and at a follower
+  rate       writes per second, for several numbers in flight and sizes. It takes turns with libraft and the baseline
+  interfaces the same through callbacks, futures and an actor, at the leader and at a follower, and with TLS
+  read       the median time of a lone read, at the leader and at a follower. It takes turns with the baseline
   failover   the longest wait of a follower's writes when the leader is killed
   memory     the peak memory of a counter after ten million writes
   snapshot   whether a state of 200 MB is saved, sent and loaded without an election
@@ -13,6 +15,7 @@
 
 import argparse
 import contextlib
+import itertools
 import os
 import pathlib
 import re
@@ -24,7 +27,7 @@ import sys
 import tempfile
 import time
 
-from cluster import Failure, Node, await_leader, make_nodes, wait_for
+from cluster import Failure, Node, await_leader, make_certificates, make_nodes, wait_for
 
 PORT = int(os.environ.get("TROUPE_FIRST_PORT", 7301))
 SECONDS = 2.5
@@ -42,18 +45,26 @@ def started(nodes, **settings):
 
 
 @contextlib.contextmanager
-def tally_cluster(program, parent, **settings):
+def tally_cluster(program, parent, has_tls=False, **settings):
+    addresses = {name: f"127.0.0.1:{PORT + n}" for n, name in enumerate("abc")}
     with tempfile.TemporaryDirectory(dir=parent) as work:
-        with started(make_nodes(program, {name: f"127.0.0.1:{PORT + n}" for n, name in enumerate("abc")}, work, work), **settings) as nodes:
+        if has_tls:
+            make_certificates(addresses, work)
+        with started(make_nodes(program, addresses, work, work, certificates=has_tls and work), **settings) as nodes:
             yield nodes
 
 
-def run_writes(node, count, in_flight):
+def run_writes(node, count, in_flight, how=""):
     """Returns the seconds that they took, and the longest wait."""
-    failures, seconds, longest = node.ask(f"run {count} {in_flight}", 3600).split()
+    failures, seconds, longest = node.ask(f"run {count} {in_flight} {how}", 3600).split()
     if failures != "0":
         raise Failure(f"{failures} writes have failed")
     return float(seconds), float(longest)
+
+
+def leader_and_follower(nodes):
+    leader = await_leader(nodes)
+    return {"the leader": leader, "a follower": next(node for node in nodes if node is not leader)}
 
 
 def count_elections(nodes):
@@ -139,13 +150,48 @@ def cpu(options):
         print(f"| {in_flight} | {name} | {statistics.median(times):.1f} | {min(times):.1f} to {max(times):.1f} | {statistics.median(rates):.0f} |")
 
 
+def write_rate(node, in_flight, how, seconds):
+    """Shorter runs warm the cluster up, and tell how many writes fill that time."""
+    count = 2 * in_flight
+    while (elapsed := run_writes(node, count, in_flight, how)[0]) < seconds / 10:
+        count *= 2
+    count = int(count * seconds / elapsed)
+    return count / run_writes(node, count, in_flight, how)[0]
+
+
+def rate(options):
+    loads = (1, 256), (16, 256), (64, 256), (1024, 256), (64, 16 << 10), (4, 1 << 20)
+    subjects = {"node": options.program, "baseline": options.baseline, "libraft": options.libraft and build_libraft_counter(options.program)}
+    rates = {name: {load: [] for load in loads} for name, program in subjects.items() if program}
+    for _, load, name in itertools.product(range(options.rounds), loads, rates):
+        with tally_cluster(subjects[name], options.disk) as nodes:
+            rates[name][load].append(write_rate(await_leader(nodes), *load, options.seconds))
+    print("| in flight x bytes |", " | ".join(f"{in_flight} x {size}" for in_flight, size in loads), "|\n|---|" + "--:|" * len(loads))
+    for name, own in rates.items():
+        print(f"| {name}, writes per second |", " | ".join(f"{statistics.median(own[load]):.0f}" for load in loads), "|")
+        if name != "node":
+            ratios = (statistics.median(ours / theirs for ours, theirs in zip(rates["node"][load], own[load])) for load in loads)
+            print(f"| node / {name} |", " | ".join(f"{ratio:.2f}" for ratio in ratios), "|")
+
+
+def interfaces(options):
+    print("| writes of 256 bytes per second | 1 in flight | 64 in flight |\n|---|--:|--:|")
+    for has_tls, hows in (False, ("callbacks", "futures", "actor")), (True, ("callbacks",)):
+        with tally_cluster(options.program, options.disk, has_tls) as nodes:
+            for (role, node), how in itertools.product(leader_and_follower(nodes).items(), hows):
+                rates = (write_rate(node, in_flight, f"256 {how}", options.seconds) for in_flight in (1, 64))
+                print(f"| {how}, at {role}{', with TLS' * has_tls} |", " | ".join(f"{each:.0f}" for each in rates), "|")
+
+
 def read(options):
-    count = 5000
-    with tally_cluster(options.program, options.disk) as nodes:
-        leader = await_leader(nodes)
-        for role, node in (("the leader", leader), ("a follower", next(node for node in nodes if node is not leader))):
-            seconds = statistics.median(float(node.ask(f"run {count} 1 read").split()[1]) for _ in range(options.rounds))
-            print(f"a lone read at {role} takes {seconds / count * 1e6:.0f} us")
+    batch, times = 50, {}
+    for _, (name, program) in itertools.product(range(options.rounds), (("node", options.program), ("baseline", options.baseline))):
+        if program:
+            with tally_cluster(program, options.disk) as nodes:
+                for role, node in leader_and_follower(nodes).items():
+                    times.setdefault((role, name), []).extend(run_writes(node, batch, 1, "read")[0] / batch for _ in range(100))
+    for (role, name), seconds in sorted(times.items()):
+        print(f"{name}: a lone read at {role} takes {statistics.median(seconds) * 1e6:.1f} us")
 
 
 def failover(options):
@@ -246,13 +292,15 @@ def buffer(options):
 
 
 def main():
-    benchmarks = {function.__name__: function for function in (cpu, read, failover, memory, snapshot, backup, outage, buffer)}
+    benchmarks = {function.__name__: function for function in (cpu, rate, interfaces, read, failover, memory, snapshot, backup, outage, buffer)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", help=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="NAME", help="default: all")
     parser.add_argument("--server", metavar="PROGRAM", help="troupe-server; needs redis-cli and redis-benchmark")
     parser.add_argument("--nuraft", metavar="PROGRAM", help="NuRaft's raft_bench")
     parser.add_argument("--libraft", action="store_true", help="also measure libraft (Debian: libraft-dev)")
+    parser.add_argument("--baseline", metavar="PROGRAM", help="another build of tally_node")
+    parser.add_argument("--seconds", type=float, default=SECONDS, help="of each measurement of a rate")
     parser.add_argument("--disk", metavar="DIRECTORY", default="/var/tmp", help="where the logs are stored (default: /var/tmp)")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_intermixed_args()

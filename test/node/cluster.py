@@ -79,6 +79,16 @@ class Node:
         return int(pathlib.Path(f"/proc/{self.process.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
 
 
+def make_certificates(names, directory):
+    def issue(name, *signer):
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", f"/CN={name}",
+                        *signer, "-keyout", f"{name}.key", "-out", f"{name}.pem"], cwd=directory, check=True, capture_output=True)
+
+    issue("ca")
+    for name in names:
+        issue(name, "-CA", "ca.pem", "-CAkey", "ca.key")
+
+
 def make_nodes(program, addresses, data, logs, snapshot_bytes=8 << 20, certificates=None):
     members = ",".join(f"{name}={address}" for name, address in addresses.items())
     return [Node(name, [program, name, os.path.join(data, name, "data"), members, str(snapshot_bytes), *([certificates] if certificates else [])],

@@ -19,7 +19,7 @@ import sys
 import tempfile
 import time
 
-from cluster import Failure, await_leader, make_nodes, wait_for
+from cluster import Failure, await_leader, make_certificates, make_nodes, wait_for
 
 HOSTS = {name: f"10.77.0.{number}" for number, name in enumerate("abcde", 1)}
 FOUNDERS = "abc"
@@ -31,14 +31,12 @@ def shell(command, directory=None):
 
 def build_machines(work):
     shell("mkdir -p /run/netns; mount -t tmpfs none /run/netns; ip link add switch type bridge; ip link set switch up")
-    new_key = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
-    shell(f"{new_key} -subj /CN=ca -keyout ca.key -out ca.pem", work)
+    make_certificates(HOSTS, work)
     for name, host in HOSTS.items():
         shell(f"""ip netns add {name}; ip link add to-{name} type veth peer name eth0 netns {name}
                   ip link set to-{name} master switch up; ip -n {name} addr add {host}/24 dev eth0; ip -n {name} link set eth0 up
                   ip netns exec {name} nft 'add table inet faults; add chain inet faults in {{ type filter hook input priority 0; }}'
-                  mkdir {name}; mount -t tmpfs -o size=200m none {name}
-                  {new_key} -subj /CN={name} -CA ca.pem -CAkey ca.key -keyout {name}.key -out {name}.pem""", work)
+                  mkdir {name}; mount -t tmpfs -o size=200m none {name}""", work)
 
 
 class Faults:

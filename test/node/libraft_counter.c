@@ -1,5 +1,5 @@
 // A counter on libraft, for the comparison in bench.py. It takes the arguments of tally_node, and answers its
-// commands "status" and "run COUNT IN_FLIGHT". Its log is synced, as libraft does by default.
+// commands "status" and "run COUNT IN_FLIGHT [BYTES]". Its log is synced, as libraft does by default.
 
 #include <raft.h>
 #include <raft/uv.h>
@@ -11,7 +11,7 @@
 static struct raft server;
 static uint64_t total;
 static struct {
-  unsigned long unsent, unanswered, failures;
+  unsigned long unsent, unanswered, failures, bytes;
   uint64_t began;
 } run;
 
@@ -61,7 +61,7 @@ static void submit_next(void) {
   if (run.unsent == 0)
     return;
   --run.unsent;
-  const struct raft_buffer command = {raft_calloc(1, 32), 32};
+  const struct raft_buffer command = {raft_calloc(1, 32 + run.bytes), 32 + run.bytes};
   check(raft_apply(&server, malloc(sizeof(struct raft_apply)), &command, 1, on_applied), "apply");
 }
 
@@ -76,7 +76,8 @@ static void on_line(uv_stream_t* input, ssize_t size, const uv_buf_t* buffer) {
     exit(0);
   buffer->base[size] = '\0';
   unsigned long in_flight = 0;
-  if (sscanf(buffer->base, "run %lu %lu", &run.unsent, &in_flight) == 2) {
+  run.bytes = 0;
+  if (sscanf(buffer->base, "run %lu %lu %lu", &run.unsent, &in_flight, &run.bytes) >= 2) {
     run.unanswered = run.unsent;
     run.began = uv_hrtime();
     while (in_flight-- > 0)

@@ -14,8 +14,9 @@
 //       the outcome and its text
 //   compare
 //       "agree", or the members that differ, those that have not answered, and the problem
-//   run COUNT IN_FLIGHT [read]
-//       makes that many writes, or reads; the failures, the seconds, and the longest wait in seconds
+//   run COUNT IN_FLIGHT [read | BYTES] [futures | actor]
+//       makes that many reads, or writes with so many extra bytes, by default with callbacks; the failures,
+//       the seconds, and the longest wait in seconds
 //   load FILE
 //       starts to write and read until `rest`, and records each call and each reply in the file
 //   burst COUNT BYTES
@@ -33,6 +34,7 @@
 
 #include "actors/node/node.hpp"
 #include "test/node/tally.hpp"
+#include "test/node/timed_run.hpp"
 
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -110,7 +112,7 @@ class driver {
     if (words[0] == "compare")
       return compare();
     if (words[0] == "run")
-      return run(std::stoull(words.at(1)), std::stoull(words.at(2)), words.size() > 3);
+      return run(words);
     if (words[0] == "pending")
       return fmt::format("{} {} {}", pending_.load(), failed_.load(), slow_reads.load());
     if (words[0] == "trouble" || words[0] == "burst" || words[0] == "flood") {
@@ -131,13 +133,6 @@ class driver {
   }
 
  private:
-  struct run_state {
-    std::uint64_t unsent = 0, unanswered = 0, failures = 0;
-    bool is_read = false;
-    duration longest{0};
-    std::promise<void> done{};
-  };
-
   std::future<reply> call(const std::vector<std::string>& words) {
     if (words[0] == "remove")
       return node_.remove_member(words.at(1));
@@ -188,28 +183,19 @@ class driver {
     });
   }
 
-  /// After the first, all writes are submitted by callbacks, which run one at a time.
-  std::string run(std::uint64_t count, std::uint64_t in_flight, bool is_read) {
-    run_ = {count, count, 0, is_read};
-    const auto started = monotonic_time();
-    node_.submit({"TOTAL"}, [this, in_flight](const reply&) {
-      for (std::uint64_t i = 0; i < in_flight; ++i)
-        submit_next();
-    });
-    run_.done.get_future().wait();
-    return fmt::format("{} {} {}", run_.failures, in_seconds(monotonic_time() - started),
-                       in_seconds(run_.longest));
-  }
-  void submit_next() {
-    if (run_.unsent == 0)
-      return;
-    --run_.unsent;
-    node_.submit(run_.is_read ? command{"TOTAL"} : command{"ADD", writer_, std::to_string(++last_number_)},
-                 [this, sent = monotonic_time()](const reply& result) {
-                   run_.failures += result.outcome == outcome::ok ? 0 : 1;
-                   run_.longest = std::max(run_.longest, monotonic_time() - sent);
-                   --run_.unanswered == 0 ? run_.done.set_value() : submit_next();
-                 });
+  std::string run(const std::vector<std::string>& words) {
+    const auto kind = words.size() > 3 ? words[3] : "0";
+    run_plan plan{std::stoull(words.at(1)), std::stoull(words.at(2)), [] { return command{"TOTAL"}; }};
+    if (kind != "read")
+      plan.next_command = [this, value = std::string(std::stoull(kind), 'x')] {
+        return command{"ADD", writer_, std::to_string(++last_number_), value};
+      };
+    const auto measure = words.back() == "futures" ? run_with_futures
+                         : words.back() == "actor" ? run_with_actor
+                                                   : run_with_callbacks;
+    const auto result = measure(node_, plan);
+    return fmt::format("{} {} {}", result.failures, in_seconds(result.elapsed),
+                       in_seconds(result.longest_wait));
   }
 
   static int open_history(const std::string& path) {
@@ -236,7 +222,6 @@ class driver {
 
   std::string writer_;
   std::uint64_t last_number_ = 0;
-  run_state run_;
   std::atomic<std::uint64_t> pending_ = 0, failed_ = 0;
   std::atomic<bool> is_retrying_ = false;
   node node_;
