@@ -13,7 +13,7 @@ troupe_library(troupe_consensus INSTALL PRECOMPILE caf
 # A replica: its network and router actors, their wiring, and the course's socket.
 troupe_library(troupe_actors INSTALL PRECOMPILE caf
   SOURCES network.cpp router.cpp replica.cpp simulator/simulator_socket.cpp
-  PUBLIC troupe_consensus troupe_state troupe_json troupe_trace)
+  PUBLIC troupe_consensus troupe_state troupe_json troupe_traced_request)
 
 add_subdirectory(disk)
 add_subdirectory(json)

@@ -1,8 +1,8 @@
 #pragma once
 // The trace files that a command of troupe-trace or troupe-check reads.
 
-#include "actors/trace/reader.hpp"
 #include "app/command_line.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <cstdio>
 

@@ -26,7 +26,7 @@ target_compile_options(troupe_test_fixtures PRIVATE $<$<CONFIG:Release>:-O1>)
 
 # The Raft core, each actor in isolation, the disk log, and the course's protocol and simulator.
 troupe_test(test_units UNIT
-  LIBRARIES troupe_test_fixtures troupe_test_property troupe_actors troupe_diagnosis troupe_rapidjson)
+  LIBRARIES troupe_test_fixtures troupe_test_property troupe_actors troupe_diagnosis troupe_trace troupe_rapidjson)
 troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp)
 troupe_test_sources(test_units protocol
   protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp testkit/diagnosis/*.cpp)
@@ -38,7 +38,7 @@ troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/no
 troupe_test(test_testkit
   LIBRARIES troupe_sim_program troupe_drills troupe_trace_check troupe_trace_export troupe_transactions troupe_web
             troupe_test_property troupe_rapidjson ZLIB::ZLIB)
-troupe_test_sources(test_testkit checkers testkit/check/*.cpp app/trace/*_test.cpp)
+troupe_test_sources(test_testkit checkers testkit/check/*.cpp testkit/trace/*.cpp app/trace/*_test.cpp)
 troupe_test_sources(test_testkit cluster PRECOMPILE caf
   actors/trace/*.cpp ../app/replica/tracing.cpp app/trace/*.cpp testkit/cluster/*.cpp testkit/cluster/drills/*.cpp
   fuzz/*_fuzz.cpp)

@@ -1,3 +1,4 @@
+add_subdirectory(trace)
 add_subdirectory(check)
 add_subdirectory(course)
 add_subdirectory(diagnosis)

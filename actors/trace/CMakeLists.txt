@@ -1,11 +1,10 @@
-# Records traces. No CAF, socket, clock or thread.
+# Records traces; testkit/trace/ reads them. No CAF, socket or clock.
 troupe_library(troupe_trace_recorder INSTALL
-  SOURCES content.cpp decisions.cpp recorder.cpp
+  SOURCES content.cpp decisions.cpp file_sink.cpp json_lines.cpp memory_sinks.cpp recorder.cpp
   PUBLIC troupe_json_writer
   PRIVATE troupe_xxhash)
 
-# What a server does not need: the trace reader, and the traced form of a course replica's entries.
-troupe_library(troupe_trace INSTALL
-  SOURCES client_records.cpp clock_alignment.cpp derived_records.cpp reader.cpp runs.cpp timeline.cpp traced_request.cpp
-  PUBLIC troupe_trace_recorder troupe_json
-  PRIVATE troupe_rapidjson)
+# The traced form of a replica's and a node's entries, which a server does not need.
+troupe_library(troupe_traced_request INSTALL
+  SOURCES traced_request.cpp
+  PUBLIC troupe_trace_recorder)

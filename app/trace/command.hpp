@@ -1,8 +1,8 @@
 #pragma once
 // Helpers shared by the subcommands of troupe-trace.
 
-#include "actors/trace/reader.hpp"
 #include "app/trace_input.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <string>
 #include <vector>

@@ -1,7 +1,7 @@
 #pragma once
 // The record filter of troupe-trace show.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <optional>
 #include <set>

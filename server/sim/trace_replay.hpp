@@ -1,9 +1,9 @@
 #pragma once
 // Checks the replies in a server's trace by replaying the log entries in it.
 
-#include "actors/trace/reader.hpp"
 #include "server/cluster/log_payload.hpp"
 #include "testkit/check/trace/client_history.hpp"
+#include "testkit/trace/reader.hpp"
 
 namespace troupe::trace {
 

@@ -1,10 +1,10 @@
 // The Raft actor: effect ordering, persistence before responses, and timers.
 
 #include "actors/raft.hpp"
-#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
 #include "protocol/invariant.hpp"
 #include "test/support/actor_fixture.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <algorithm>
 #include <functional>

@@ -4,9 +4,9 @@
 
 #include "actors/disk/memory_storage.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
-#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
 #include "test/support/json_setup.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <doctest/doctest.h>
 

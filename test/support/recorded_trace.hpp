@@ -1,8 +1,8 @@
 #pragma once
 // Records a trace in memory and reads it back.
 
-#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <doctest/doctest.h>
 

@@ -22,7 +22,7 @@ troupe_library(troupe_history INSTALL
     replay/machine_checker.cpp
     replay/replay.cpp
   PUBLIC troupe_protocol
-  PRIVATE troupe_trace troupe_rapidjson)
+  PRIVATE troupe_json troupe_rapidjson)
 
 # Serializability checker for list-append transactions. No socket, thread or CAF.
 troupe_library(troupe_transactions

@@ -1,11 +1,11 @@
 #pragma once
 // Writes the simulator's traces and HTML reports.
 
-#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
 #include "app/output_file.hpp"
 #include "app/web/report/page.hpp"
 #include "testkit/check/history/history.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <cstdint>
 #include <string>

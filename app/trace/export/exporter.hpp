@@ -1,7 +1,7 @@
 #pragma once
 // Converts traces for other tools. The formats are described in docs/internals/trace_export.md.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <memory>
 #include <stdexcept>

@@ -1,7 +1,7 @@
 #pragma once
 // Sorts a stream of records into causal order.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <functional>
 #include <map>

@@ -1,8 +1,8 @@
 #pragma once
 // Renders a trace as a self-contained HTML report. See docs/trace_viewer.md.
 
-#include "actors/trace/reader.hpp"
 #include "testkit/check/trace/explanation.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <chrono>
 #include <iosfwd>

@@ -1,8 +1,8 @@
 #pragma once
 // Converts a timeline to columnar tables. Private to app/web/report.
 
-#include "actors/trace/reader.hpp"
 #include "app/web/report/pack.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <map>
 #include <set>

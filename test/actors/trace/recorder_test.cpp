@@ -1,10 +1,10 @@
 #include "actors/messages.hpp"
 #include "actors/trace/content.hpp"
 #include "actors/trace/context.hpp"
-#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
 #include "actors/trace/traced_request.hpp"
 #include "protocol/request_entry.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <chrono>
 #include <doctest/doctest.h>

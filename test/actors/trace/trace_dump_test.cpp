@@ -1,8 +1,8 @@
 // Tests how a replica process saves its trace after an invariant violation.
 
 #include "actors/trace/context.hpp"
-#include "actors/trace/reader.hpp"
 #include "app/replica/tracing.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <doctest/doctest.h>
 #include <filesystem>

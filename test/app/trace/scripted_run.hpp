@@ -1,9 +1,9 @@
 #pragma once
 // Writes the trace of five foreign replicas by hand, through the simulator's tracer.
 
-#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
 #include "app/sim/runs/run_tracer.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <chrono>
 #include <doctest/doctest.h>

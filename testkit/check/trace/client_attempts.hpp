@@ -1,8 +1,8 @@
 #pragma once
 // Extracts what clients asked and were told from the network records of foreign replicas.
 
-#include "actors/trace/reader.hpp"
 #include "testkit/check/history/history.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <cstdint>
 #include <string>

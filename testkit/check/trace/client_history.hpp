@@ -1,10 +1,10 @@
 #pragma once
 // Extracts the client history from a trace.
 
-#include "actors/trace/reader.hpp"
 #include "testkit/check/history/history.hpp"
 #include "testkit/check/replay/replay.hpp"
 #include "testkit/check/trace/client_attempts.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <optional>
 #include <set>

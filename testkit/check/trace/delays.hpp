@@ -1,7 +1,7 @@
 #pragma once
 // Says where the time of a request has gone. `explain`, `stats` and the viewer all use it.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <map>
 

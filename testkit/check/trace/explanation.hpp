@@ -1,7 +1,7 @@
 #pragma once
 // Explains a failed run from its messages alone, without knowing the replicas' protocol.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <cstdint>
 #include <string>

@@ -1,8 +1,8 @@
 #pragma once
 // Checks Raft's invariants offline on a trace, without replicas or CAF.
 
-#include "actors/trace/reader.hpp"
 #include "testkit/check/trace/client_history.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <optional>
 #include <string>

@@ -1,8 +1,8 @@
 #pragma once
 // What the simulator's records show about a run of foreign replicas, whatever their protocol is.
 
-#include "actors/trace/reader.hpp"
 #include "testkit/check/trace/client_attempts.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <cstdint>
 #include <map>

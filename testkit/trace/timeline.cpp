@@ -1,6 +1,6 @@
 // Merges the traces of several processes into one timeline.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

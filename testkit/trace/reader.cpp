@@ -1,4 +1,4 @@
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include "actors/json/rapidjson.hpp"
 #include "actors/trace/recorder.hpp"

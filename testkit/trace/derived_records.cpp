@@ -1,6 +1,6 @@
 // Derives what a replica process cannot record: the end of its own trace, and the fate of its messages.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <algorithm>
 #include <map>

@@ -1,7 +1,7 @@
 // Finds the clients' requests and replies in the records of a replica or a server; see
 // docs/internals/trace_format.md.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 namespace troupe::trace {
 

@@ -1,5 +1,5 @@
-#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>

@@ -1,6 +1,6 @@
 // Estimates and corrects the clock offsets between traces from different machines.
 
-#include "actors/trace/reader.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,7 +1,7 @@
 // Decides which trace files belong to the same run.
 
-#include "actors/trace/reader.hpp"
 #include "protocol/types.hpp"
+#include "testkit/trace/reader.hpp"
 
 #include <algorithm>
 #include <cstdlib>
