@@ -1,5 +1,4 @@
-# The procedures are in server/docs/kubernetes.md, server/docs/kubernetes-backups.md and
-# server/docs/kubernetes-shards.md.
+# The procedures are in server/docs/kubernetes.md and server/docs/kubernetes-shards.md.
 
 # An upgrade cannot change these. Objects are named RELEASE-NAME, and NAME is also the label app.kubernetes.io/name.
 nameOverride: "" # replaces NAME; default: troupe, or the alias in a parent chart
@@ -140,5 +139,5 @@ restore:
 
 rclone:
   image: docker.io/rclone/rclone:1.73.3
-  # A Secret whose keys become rclone's environment, such as RCLONE_CONFIG_S3_TYPE: server/docs/kubernetes-backups.md.
+  # A Secret whose keys become rclone's environment, such as RCLONE_CONFIG_S3_TYPE: server/docs/kubernetes.md#backups.
   existingSecret: ""
