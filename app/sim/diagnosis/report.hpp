@@ -107,7 +107,7 @@ std::vector<std::string> describe_coverage(const diagnosis_report& report, bool 
 std::string format_text(const diagnosis_report& report, bool is_verbose, bool colour);
 /// A page without scripts, which links to the runs' pages in its own directory.
 std::string format_page(const diagnosis_report& report);
-/// See docs/reference/rules.md.
+/// See docs/reference/simulator.md.
 std::string format_json(const diagnosis_report& report);
 
 /// The text of page.css.
