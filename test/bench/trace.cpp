@@ -7,7 +7,7 @@
 #include "test/bench/program.hpp"
 #include "test/bench/statistics.hpp"
 #include "test/support/replica_processes.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/course_cluster.hpp"
 
 #include <chrono>
 #include <filesystem>
@@ -55,8 +55,7 @@ void run_crash_scenario(trace::recorder* recorder) {
 }
 
 void run_puts(trace::recorder* recorder) {
-  testkit::networked_cluster cluster(
-      {{.replicas = 5, .seed = 1, .wire = testkit::wire_format::course_json}, recorder});
+  testkit::course_cluster cluster({{.replicas = 5, .seed = 1}, recorder});
   cluster.elect();
   for (int i = 0; i < 1'000; ++i)
     cluster.put(fmt::format("k{}", i % 8), "a value of thirty-two characters");

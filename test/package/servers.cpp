@@ -2,7 +2,8 @@
 #include <server/router/state_machine.hpp>
 #include <server/sim/redis_client.hpp>
 #include <server/sim/server_cluster.hpp>
-#include <testkit/cluster/networked_cluster.hpp>
+#include <testkit/cluster/course_cluster.hpp>
+#include <testkit/cluster/node_cluster.hpp>
 
 int main() {
   troupe::testkit::server_cluster cluster({.trace_file = "servers.jsonl"});

@@ -16,9 +16,12 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     machine_chaos.cpp
     network_links.cpp
     networked_cluster.cpp
-    networked_cluster_members.cpp
-    networked_cluster_nodes.cpp
-    networked_cluster_operations.cpp
+    course_cluster.cpp
+    node_cluster.cpp
+    node_cluster_checks.cpp
+    node_cluster_members.cpp
+    node_cluster_operations.cpp
+    node_cluster_options.cpp
     simulated_node.cpp
     test_cluster.cpp
     test_registration.cpp

@@ -48,9 +48,6 @@ class replica_cluster : public virtual_cluster {
   /// Schedules a delivery. The message is lost if the replica is down at that time, or if it is paused and
   /// its socket buffer is full.
   void deliver(replica_id to, std::string bytes, instant when);
-  /// Steps the clocks that timestamp entries forward, also those of later starts, and the wall clocks of
-  /// nodes with them. No timeout notices that.
-  void advance_log_clocks(std::chrono::milliseconds amount);
 
   // ---- inspection, between steps. These throw unless the replica is running.
 
@@ -70,8 +67,7 @@ class replica_cluster : public virtual_cluster {
   static message_labels labels_of(std::string_view bytes);
   void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
-  /// The sum of the steps of `advance_log_clocks`.
-  std::chrono::milliseconds log_clock_steps() const { return log_clock_steps_; }
+  virtual actors::wrapped_state& state_of(const actors::actor_group& node) const;
 
  private:
   class transport;
@@ -84,7 +80,6 @@ class replica_cluster : public virtual_cluster {
   replica_settings settings_;
   send_hook on_send_;
   request_checker requests_;
-  std::chrono::milliseconds log_clock_steps_{0}; ///< their sum
 };
 
 } // namespace troupe::testkit

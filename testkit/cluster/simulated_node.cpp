@@ -8,12 +8,12 @@
 
 namespace troupe::testkit {
 
-networked_cluster::simulated_node::simulated_node(networked_cluster& cluster, virtual_node& machine)
+node_cluster::simulated_node::simulated_node(node_cluster& cluster, virtual_node& machine)
     : cluster_(cluster), host_(machine), runtime_(make_setup(), *machine.storage.disk, *this) {
   runtime_.start();
 }
 
-networked_cluster::simulated_node::~simulated_node() {
+node_cluster::simulated_node::~simulated_node() {
   const bool has_power = !host_.storage.disk->is_interrupted();
   for (const auto& end : ends_)
     if (const auto open = end.lock())
@@ -24,7 +24,7 @@ networked_cluster::simulated_node::~simulated_node() {
     result->reply = result->reply.value_or(reply{outcome::unknown, std::string(node_has_crashed)});
 }
 
-actors::node_runtime_setup networked_cluster::simulated_node::make_setup() {
+actors::node_runtime_setup node_cluster::simulated_node::make_setup() {
   return {.identity = cluster_.identity_of(host_.id),
           .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
           .raft_thread = cluster_.scheduler(),
@@ -43,16 +43,16 @@ actors::node_runtime_setup networked_cluster::simulated_node::make_setup() {
 } // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the result owns the host's clock
 
 /// To a node, a step of the log clocks looks as if all machines had been suspended.
-actors::host networked_cluster::simulated_node::make_host() {
+actors::host node_cluster::simulated_node::make_host() {
   auto services = cluster_.make_host(host_);
   services.wall_clock = [this, unstepped = services.wall_clock] {
-    return wall_time{unstepped().ms + cluster_.log_clock_steps().count()};
+    return wall_time{unstepped().ms + cluster_.log_clock_steps_.count()};
   };
-  services.boot_clock = [this] { return now() + cluster_.log_clock_steps(); };
+  services.boot_clock = [this] { return now() + cluster_.log_clock_steps_; };
   return services;
 }
 
-void networked_cluster::simulated_node::take_time(actors::state_call kind) {
+void node_cluster::simulated_node::take_time(actors::state_call kind) {
   const auto& times = cluster_.machines_[host_.id.value].times;
   const auto time = kind == actors::state_call::apply       ? times.apply
                     : kind == actors::state_call::read      ? times.read
@@ -62,20 +62,20 @@ void networked_cluster::simulated_node::take_time(actors::state_call kind) {
     cluster_.keep_router_busy(host_, time);
 }
 
-std::uint64_t networked_cluster::simulated_node::checksum() const {
+std::uint64_t node_cluster::simulated_node::checksum() const {
   return troupe::checksum(cluster_.state(host_.id));
 }
 
 // ---- input
 
-void networked_cluster::simulated_node::input(std::function<void()> action) {
+void node_cluster::simulated_node::input(std::function<void()> action) {
   if (host_.is_suspended(node_thread::raft) || !queued_input_.empty())
     queued_input_.emplace_back(std::move(action), trace::current);
   else
     run(action);
 }
 
-void networked_cluster::simulated_node::run(const std::function<void()>& action) {
+void node_cluster::simulated_node::run(const std::function<void()>& action) {
   if (!host_.is_alive)
     return;
   const bool was_founding = actors() == nullptr;
@@ -87,7 +87,7 @@ void networked_cluster::simulated_node::run(const std::function<void()>& action)
     cluster_.on_actors_started(host_);
 }
 
-void networked_cluster::simulated_node::read_queued_input() {
+void node_cluster::simulated_node::read_queued_input() {
   for (; !host_.is_suspended(node_thread::raft) && !queued_input_.empty(); queued_input_.pop_front()) {
     const trace::context_scope arrival(queued_input_.front().second);
     run(queued_input_.front().first);
@@ -97,7 +97,7 @@ void networked_cluster::simulated_node::read_queued_input() {
   cluster_.run_until_idle(); // last, because the node may crash meanwhile, which destroys this object
 }
 
-void networked_cluster::simulated_node::schedule(duration delay, std::function<void()> action) {
+void node_cluster::simulated_node::schedule(duration delay, std::function<void()> action) {
   const trace::context_scope unrelated({});
   cluster_.schedule_for(host_.id,
                         std::max(host_.clock.from_local(now() + delay), cluster_.now() + delay / 100),
@@ -107,7 +107,7 @@ void networked_cluster::simulated_node::schedule(duration delay, std::function<v
 // ---- requests
 
 /// A tracked request, or any other call. A node that has crashed answers nobody.
-class networked_cluster::simulated_node::call final : public actors::caller {
+class node_cluster::simulated_node::call final : public actors::caller {
  public:
   call(simulated_node& node, request_number number) : node_(node), number_(number) {}
   call(simulated_node& node, std::shared_ptr<admin_call> result, bool is_backup)
@@ -137,7 +137,7 @@ class networked_cluster::simulated_node::call final : public actors::caller {
   bool is_backup_ = false;
 };
 
-std::string networked_cluster::simulated_node::submit(request_number number) {
+std::string node_cluster::simulated_node::submit(request_number number) {
   const auto& cmd = cluster_.requests_[number].command;
   actors::submission request{cmd, cluster_.is_read(cmd)};
   auto mid = accept(request, std::make_shared<call>(*this, number));
@@ -148,36 +148,35 @@ std::string networked_cluster::simulated_node::submit(request_number number) {
   return mid;
 }
 
-void networked_cluster::simulated_node::submit_admin(actors::submission request,
-                                                     std::shared_ptr<admin_call> result) {
+void node_cluster::simulated_node::submit_admin(actors::submission request,
+                                                std::shared_ptr<admin_call> result) {
   std::erase_if(admin_calls_, [](const auto& earlier) { return earlier->reply.has_value(); });
   admin_calls_.push_back(result);
   accept(request, std::make_shared<call>(*this, std::move(result), request.task && request.task->backup));
   pass_on(std::move(request));
 }
 
-std::string networked_cluster::simulated_node::accept(actors::submission& request,
-                                                      std::shared_ptr<call> from) {
+std::string node_cluster::simulated_node::accept(actors::submission& request, std::shared_ptr<call> from) {
   request.caller = std::move(from);
   request.submitted_at = now();
   runtime_.accept(request);
   return request.id.mid;
 }
 
-void networked_cluster::simulated_node::pass_on(actors::submission request) {
+void node_cluster::simulated_node::pass_on(actors::submission request) {
   cluster_.schedule_for(host_.id, cluster_.now(),
                         [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
 }
 
 /// The callback runs outside the actors, so that it may use the cluster.
-void networked_cluster::simulated_node::on_status(const node_status& status) {
+void node_cluster::simulated_node::on_status(const node_status& status) {
   status_ = status;
   if (!cluster_.on_status_ || std::exchange(announced_, actors::without_indexes(status)) == announced_)
     return;
   cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });
 }
 
-void networked_cluster::simulated_node::announce_status() {
+void node_cluster::simulated_node::announce_status() {
   has_unannounced_status_ = host_.paused;
   if (const auto callback = cluster_.on_status_; callback && !host_.paused)
     callback(host_.id, node_status(status()));
@@ -185,7 +184,7 @@ void networked_cluster::simulated_node::announce_status() {
 
 // ---- the machine
 
-actors::storage& networked_cluster::simulated_node::open_log(const disk::log_identity& identity) {
+actors::storage& node_cluster::simulated_node::open_log(const disk::log_identity& identity) {
   cluster_.on_has_id(host_, identity);
   if (!disk::file_exists(*host_.storage.disk,
                          disk::identity_name)) // a virtual_log would create it only later
@@ -193,17 +192,17 @@ actors::storage& networked_cluster::simulated_node::open_log(const disk::log_ide
   return cluster_.open_log(host_, identity.cluster_name);
 }
 
-void networked_cluster::simulated_node::trace_change(const std::string& line) {
+void node_cluster::simulated_node::trace_change(const std::string& line) {
   if (auto* const recorder = cluster_.recorder())
     recorder->record_event("members", to_string(host_.member), line, cluster_.now());
 }
 
-void networked_cluster::simulated_node::on_sending(replica_id to, const peer_message& message) {
+void node_cluster::simulated_node::on_sending(replica_id to, const peer_message& message) {
   if (host_.is_alive)
     cluster_.check_message(host_, to, message);
 }
 
-void networked_cluster::simulated_node::on_receiving(const actors::peer_events& events) {
+void node_cluster::simulated_node::on_receiving(const actors::peer_events& events) {
   for (const auto& event : events.list)
     if (const auto* const received = std::get_if<raft::received>(&event))
       cluster_.stickiness_checker().on_receive(host_.member, *received);
@@ -214,7 +213,7 @@ void networked_cluster::simulated_node::on_receiving(const actors::peer_events& 
 // ---- connections
 
 /// Takes a round trip, or fails after a second if the link is cut.
-void networked_cluster::simulated_node::dial(const actors::endpoint& peer, const actors::dial_hints&) {
+void node_cluster::simulated_node::dial(const actors::endpoint& peer, const actors::dial_hints&) {
   const auto& links = cluster_.network_;
   const auto self = host_.id, other = cluster_.machine_at(peer.address);
   if (links.is_cut(self, other) || links.is_cut(other, self))
@@ -224,7 +223,7 @@ void networked_cluster::simulated_node::dial(const actors::endpoint& peer, const
            [this, peer] { finish_dial(peer); });
 }
 
-void networked_cluster::simulated_node::finish_dial(const actors::endpoint& peer) {
+void node_cluster::simulated_node::finish_dial(const actors::endpoint& peer) {
   const auto other = cluster_.machine_at(peer.address);
   auto* const remote = cluster_.node_at(other);
   if (!remote)
@@ -239,7 +238,7 @@ void networked_cluster::simulated_node::finish_dial(const actors::endpoint& peer
 }
 
 /// The destructor closes the result, which then no longer refers to this object.
-std::shared_ptr<virtual_connection> networked_cluster::simulated_node::make_end(replica_id remote) {
+std::shared_ptr<virtual_connection> node_cluster::simulated_node::make_end(replica_id remote) {
   std::erase_if(ends_, [](const auto& end) { return end.expired() || end.lock()->is_closed(); });
   auto end = std::make_shared<virtual_connection>(*cluster_.medium_, host_.id, remote, [this](auto action) {
     input([this, due = std::move(action)] { due(runtime_.peers()); });
@@ -248,13 +247,13 @@ std::shared_ptr<virtual_connection> networked_cluster::simulated_node::make_end(
   return end;
 }
 
-void networked_cluster::simulated_node::reset_connections() {
+void node_cluster::simulated_node::reset_connections() {
   for (const auto& end : ends_)
     if (const auto open = end.lock())
       open->reset();
 }
 
-void networked_cluster::simulated_node::silence_connections(bool inbound) {
+void node_cluster::simulated_node::silence_connections(bool inbound) {
   for (const auto& end : ends_)
     if (const auto open = end.lock())
       open->silence(inbound);

@@ -1,17 +1,17 @@
 #pragma once
 // One start of a node on a simulated machine: the `node_runtime` of `troupe::node`, with virtual connections,
-// a virtual disk and virtual time. Private to networked_cluster.
+// a virtual disk and virtual time. Private to node_cluster.
 
 #include "actors/node/node_runtime.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 #include "testkit/cluster/virtual_connection.hpp"
 
 namespace troupe::testkit {
 
-class networked_cluster::simulated_node final : public node_process, actors::node_host {
+class node_cluster::simulated_node final : public node_process, actors::node_host {
  public:
   /// @throws disk::disk_error if the node refuses to start
-  simulated_node(networked_cluster& cluster, virtual_node& machine);
+  simulated_node(node_cluster& cluster, virtual_node& machine);
   /// Closes the connections, and leaves the pending requests without a known outcome.
   ~simulated_node() override;
 
@@ -55,7 +55,7 @@ class networked_cluster::simulated_node final : public node_process, actors::nod
   void input(std::function<void()> action);
   void run(const std::function<void()>& action);
 
-  networked_cluster& cluster_;
+  node_cluster& cluster_;
   virtual_node& host_;
   std::deque<std::pair<std::function<void()>, trace::context>> queued_input_;
   std::vector<std::weak_ptr<virtual_connection>> ends_;

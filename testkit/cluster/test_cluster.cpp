@@ -2,14 +2,45 @@
 
 #include "testkit/cluster/test_cluster.hpp"
 
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/course_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 namespace troupe::testkit {
 
+namespace {
+
+/// @param what  completes the error "only nodes have"
+node_cluster& as_nodes(networked_cluster& cluster, std::string_view what = "this call", call_name call = {}) {
+  auto* const nodes = dynamic_cast<node_cluster*>(&cluster);
+  if (!nodes)
+    throw_usage_error(
+        call, fmt::format("only nodes have {}, but the option wire is wire_format::course_json", what));
+  return *nodes;
+}
+
+/// @param reason  why nodes lack the call
+course_cluster& as_course(networked_cluster& cluster, std::string_view reason, call_name call = {}) {
+  auto* const replicas = dynamic_cast<course_cluster*>(&cluster);
+  if (!replicas)
+    throw_needs_course(reason, call);
+  return *replicas;
+}
+
+} // namespace
+
+node_cluster& nodes_of(test_cluster& cluster, call_name call) {
+  return as_nodes(cluster.internals(), "this call", call);
+}
+
 test_cluster::test_cluster(cluster_options options) {
+  check_usage(options.wire == wire_format::node || options.wire == wire_format::course_json,
+              "there is no such format", "option wire");
   if (options.trace_file.empty())
     options.trace_file = create_trace_in_directory(options.seed);
-  cluster_ = std::make_unique<networked_cluster>(cluster_setup{std::move(options)});
+  if (options.wire == wire_format::node)
+    cluster_ = std::make_unique<node_cluster>(cluster_setup{std::move(options)});
+  else
+    cluster_ = std::make_unique<course_cluster>(cluster_setup{std::move(options)});
 }
 test_cluster::~test_cluster() = default;
 
@@ -34,7 +65,9 @@ std::optional<std::string> test_cluster::execute(command cmd, duration timeout) 
 request_number test_cluster::submit(command cmd, replica_id client, replica_id to, retry_policy retry) {
   return cluster_->submit(std::move(cmd), client, to, retry);
 }
-void test_cluster::resend(request_number number, replica_id to) { cluster_->resend(number, to); }
+void test_cluster::resend(request_number number, replica_id to) {
+  as_course(*cluster_, "a node sends its requests again by itself").resend(number, to);
+}
 const tracked_request& test_cluster::request(request_number number) const {
   return cluster_->request(number);
 }
@@ -49,12 +82,14 @@ void test_cluster::pause(replica_id id) { cluster_->pause(id); }
 void test_cluster::resume(replica_id id) { cluster_->resume(id); }
 
 void test_cluster::isolate(const std::vector<replica_id>& inside) { cluster_->isolate(inside); }
-void test_cluster::reset_connections(replica_id id) { cluster_->reset_connections(id); }
+void test_cluster::reset_connections(replica_id id) {
+  as_nodes(*cluster_, "connections").reset_connections(id);
+}
 void test_cluster::heal() { cluster_->heal(); }
 network_links& test_cluster::network() { return cluster_->network(); }
 void test_cluster::deliver(replica_id to, std::string bytes, instant when) {
   check_deadline(when);
-  cluster_->deliver(to, std::move(bytes), when);
+  as_course(*cluster_, "the messages of nodes cannot be held or forged").deliver(to, std::move(bytes), when);
 }
 
 void test_cluster::set_storage_latency(replica_id id, duration latency) {
@@ -82,7 +117,9 @@ void test_cluster::restore_disk(replica_id id, const disk_copy& copy) {
   cluster_->restore_disk(id, copy->copy());
 }
 
-void test_cluster::set_call_times(replica_id id, call_times times) { cluster_->set_call_times(id, times); }
+void test_cluster::set_call_times(replica_id id, call_times times) {
+  as_nodes(*cluster_, "state machines that take time").set_call_times(id, times);
+}
 
 void test_cluster::set_clock_rate(replica_id id, std::int64_t rate) { cluster_->set_clock_rate(id, rate); }
 void test_cluster::advance_clock(replica_id id, duration amount) { cluster_->advance_clock(id, amount); }
@@ -94,32 +131,44 @@ void test_cluster::transfer_leadership(replica_id from, replica_id to) {
   cluster_->transfer_leadership(from, to);
 }
 void test_cluster::reconfigure(replica_id leader, raft::configuration new_members) {
-  cluster_->reconfigure(leader, std::move(new_members));
+  as_course(*cluster_, "the members of nodes change with add_node, wipe and remove_member")
+      .reconfigure(leader, std::move(new_members));
 }
 
-replica_id test_cluster::add_node(replica_id namesake) { return cluster_->add_node(namesake); }
-reply test_cluster::remove_member(replica_id at, replica_id member) {
-  return cluster_->remove_member(at, member);
+replica_id test_cluster::add_node(replica_id namesake) {
+  return as_nodes(*cluster_, "names").add_node(namesake);
 }
-state_comparison test_cluster::compare_states(replica_id at) { return cluster_->compare_states(at); }
-loaded_state test_cluster::load_directory(replica_id id) { return cluster_->load_directory(id); }
+reply test_cluster::remove_member(replica_id at, replica_id member) {
+  return as_nodes(*cluster_).remove_member(at, member);
+}
+state_comparison test_cluster::compare_states(replica_id at) {
+  return as_nodes(*cluster_).compare_states(at);
+}
+loaded_state test_cluster::load_directory(replica_id id) {
+  return as_nodes(*cluster_, "directories of this kind").load_directory(id);
+}
 
 reply test_cluster::transfer_leadership(replica_id at, std::string_view to) {
-  return *cluster_->await(cluster_->begin_transfer(at, to)).reply;
+  auto& nodes = as_nodes(*cluster_);
+  return *nodes.await(nodes.begin_transfer(at, to)).reply;
 }
 reply test_cluster::with_state(replica_id at, state_function function, freshness wanted) {
-  return cluster_->with_state(at, std::move(function), wanted);
+  return as_nodes(*cluster_).with_state(at, std::move(function), wanted);
 }
-reply test_cluster::backup(replica_id at, const std::string& file) { return cluster_->backup(at, file); }
-loaded_state test_cluster::load_backup(const std::string& file) const { return cluster_->load_backup(file); }
+reply test_cluster::backup(replica_id at, const std::string& file) {
+  return as_nodes(*cluster_).backup(at, file);
+}
+loaded_state test_cluster::load_backup(const std::string& file) const {
+  return as_nodes(*cluster_, "backups").load_backup(file);
+}
 void test_cluster::on_status(std::function<void(replica_id, const node_status&)> callback) {
-  cluster_->on_status(std::move(callback));
+  as_nodes(*cluster_, "a status").on_status(std::move(callback));
 }
 
 const std::vector<replica_id>& test_cluster::ids() const { return cluster_->ids(); }
 std::optional<replica_id> test_cluster::leader() const { return cluster_->leader(); }
 bool test_cluster::running(replica_id id) const { return cluster_->running(id); }
-node_status test_cluster::status(replica_id id) const { return cluster_->status(id); }
+node_status test_cluster::status(replica_id id) const { return as_nodes(*cluster_, "a status").status(id); }
 bool test_cluster::paused(replica_id id) const { return cluster_->paused(id); }
 bool test_cluster::has_converged() const { return cluster_->has_converged(); }
 raft::configuration test_cluster::members(replica_id id) const { return cluster_->members(id); }
@@ -139,7 +188,9 @@ std::string test_cluster::describe_run() const { return cluster_->describe_run()
 history::operations test_cluster::history() const { return cluster_->history(); }
 
 const raft::core& test_cluster::core(replica_id id) const { return cluster_->core(id); }
-const actors::router& test_cluster::router(replica_id id) const { return cluster_->router(id); }
+const actors::router& test_cluster::router(replica_id id) const {
+  return as_course(*cluster_, "only a course replica's router can be inspected").router(id);
+}
 networked_cluster& test_cluster::internals() { return *cluster_; }
 
 } // namespace troupe::testkit

@@ -3,7 +3,7 @@
 #include "test/support/process.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 #include <fmt/format.h>
 
@@ -112,7 +112,7 @@ TEST_CASE("delays: a backlog of writes that a follower applies in batches") {
 TEST_CASE("delays: a part of a backup") {
   check_cause("queue", [](scene& in) {
     in.cluster.set_call_times(in.at, {.save_part = 800ms});
-    in.cluster.internals().begin_backup(in.at);
+    testkit::nodes_of(in.cluster).begin_backup(in.at);
     in.cluster.run_for(50ms);
     return std::pair(&in.submit("SET"), "behind a backup, in the state machine of " + to_string(in.at));
   });

@@ -4,7 +4,7 @@
 #include "testkit/cluster/chaos/run.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 namespace troupe::test::members_test {
 
@@ -198,7 +198,7 @@ TEST_CASE_FIXTURE(nodes, "members: removed founders that start empty join the cl
     REQUIRE(remove_member(late, id).outcome == outcome::ok);
   run_for(10s);
   for (const auto id : founders) {
-    internals().list_only_founders(id);
+    testkit::nodes_of(*this).list_only_founders(id);
     replace_disk(id);
   }
   CHECK(await_roles(late, "vvvvv"));
@@ -229,7 +229,7 @@ TEST_CASE_FIXTURE(nodes, "members: a removed node that knows no current member s
     REQUIRE(remove_member(late, id).outcome == outcome::ok);
     run_for(5s);
   }
-  internals().list_only_founders(removed);
+  testkit::nodes_of(*this).list_only_founders(removed);
   start(removed);
   run_for(5s);
   CHECK(problem(removed) == Contains("has been removed"));
@@ -308,7 +308,7 @@ TEST_CASE_FIXTURE(nodes, "members: wiped founders found no cluster beside a memb
   run_for(10s); // it now dials only once per second
   for (const replica_id id : {replica_id{0}, {1}, {2}}) {
     wipe(id);
-    internals().list_only_founders(id);
+    testkit::nodes_of(*this).list_only_founders(id);
     start(id);
   }
   run_for(30s);
@@ -376,7 +376,7 @@ TEST_CASE("members: a power loss of any node at any step of a replacement or a r
           cluster.wipe(subject);
         }
         cluster.crash_in_write(victim, operations);
-        is_removal ? void(cluster.internals().begin_removal(caller, subject)) : cluster.start(subject);
+        is_removal ? void(testkit::nodes_of(cluster).begin_removal(caller, subject)) : cluster.start(subject);
         cluster.run_for(5s);
         has_crashed =
             !cluster.running(victim) && !cluster.status(victim).problem.starts_with("this node has been");

@@ -7,7 +7,7 @@
 #include "protocol/request_entry.hpp"
 #include "test/support/process.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 #include <filesystem>
 
@@ -212,7 +212,7 @@ TEST_CASE("node operations: a backup in parts stops no write, and survives a fai
   for (int key = 0; key < 300; ++key)
     cluster.put(std::to_string(key), std::string(20'000, 'x'));
   const auto at = cluster.follower();
-  const auto call = cluster.internals().begin_backup(at);
+  const auto call = testkit::nodes_of(cluster).begin_backup(at);
   cluster.run_until([&] { return !call->backup.empty(); }, cluster.now() + 1s);
   const auto first_index = cluster.commit_index(at);
   bool is_restarted = false;
@@ -235,7 +235,7 @@ TEST_CASE("node operations: a backup in parts stops no write, and survives a fai
     is_restarted = true;
   }
   CHECK(!call->reply);
-  const auto result = cluster.internals().await(call).reply.value();
+  const auto result = testkit::nodes_of(cluster).await(call).reply.value();
   CHECK(result.outcome == outcome::ok);
   CHECK(result.value.ends_with(std::to_string(first_index.value)) != is_restarted);
 }

@@ -4,7 +4,7 @@
 #include "testkit/cluster/chaos/run.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 namespace troupe::test::simulated_node_test {
 
@@ -107,7 +107,7 @@ TEST_CASE_FIXTURE(nodes, "nodes: a reply that a reset has lost is fetched again 
 
 TEST_CASE_FIXTURE(nodes, "nodes: a connection that has gone silent is replaced") {
   const auto origin = follower();
-  internals().silence_connections(origin, false);
+  testkit::nodes_of(*this).silence_connections(origin, false);
   const auto& write = append_at(origin, "x");
   run_for(2s);
   CHECK_FALSE(write.outcome.has_value());

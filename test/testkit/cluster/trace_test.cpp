@@ -7,7 +7,8 @@
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 #include "testkit/cluster/chaos/run.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/course_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 #include <doctest/doctest.h>
 #include <map>
@@ -105,8 +106,7 @@ TEST_CASE("trace: records message delivery status and process events") {
   memory_sink sink;
   trace::recorder recorder(sink);
   {
-    testkit::networked_cluster cluster(
-        {{.replicas = 3, .seed = 5, .wire = testkit::wire_format::course_json}, &recorder});
+    testkit::course_cluster cluster({{.replicas = 3, .seed = 5}, &recorder});
     const auto leader = cluster.elect();
     cluster.network().set_quality({.loss = 0.3, .duplicate = 0.3});
     cluster.put("k", "v");
@@ -145,7 +145,7 @@ TEST_CASE("trace: what verify finds is an effect of its request's reply, or else
       };
       memory_sink sink;
       trace::recorder recorder(sink);
-      testkit::networked_cluster cluster({{.invariant = invariant}, &recorder});
+      testkit::node_cluster cluster({{.invariant = invariant}, &recorder});
       const auto leader = cluster.elect();
       cluster.put("k", "good");
       const replica_id origin{static_cast<std::uint16_t>((leader.value + 1) % 3)};
@@ -171,7 +171,7 @@ TEST_CASE("trace: what verify finds is an effect of its request's reply, or else
 TEST_CASE("trace: a timer message is caused by the handler that armed the timer") {
   memory_sink sink;
   trace::recorder recorder(sink);
-  testkit::networked_cluster cluster({{.replicas = 3, .seed = 5}, &recorder});
+  testkit::node_cluster cluster({{.replicas = 3, .seed = 5}, &recorder});
   cluster.elect();
   cluster.run_for(1s);
   recorder.end(cluster.now());

@@ -1,5 +1,6 @@
 #include "test/testkit/cluster/virtual_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/course_cluster.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 #include <doctest/doctest.h>
 
@@ -278,7 +279,7 @@ TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
 }
 
 TEST_CASE("virtual cluster: the leader warns once of each follower that has lost its log, by name") {
-  testkit::networked_cluster cluster({{.replicas = 5, .wire = testkit::wire_format::course_json}});
+  testkit::course_cluster cluster({{.replicas = 5}});
   std::vector<std::string> warnings;
   cluster.on_log([&](replica_id, actors::log_level level, const std::string& text) {
     if (level == actors::log_level::warning && text.find("leave it stopped") != std::string::npos)
@@ -309,7 +310,7 @@ TEST_CASE("virtual cluster: the leader warns once of each follower that has lost
 TEST_CASE("virtual cluster: zero_log_tail advises the one call that makes it possible") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
-    testkit::networked_cluster cluster({{.seed = seed, .durable = true}});
+    testkit::node_cluster cluster({{.seed = seed, .durable = true}});
     const auto leader = cluster.elect();
     cluster.put("k", "v");
     CHECK_THROWS_WITH(cluster.zero_log_tail(leader), doctest::Contains("is running; call shut_down first"));

@@ -64,6 +64,7 @@ class cluster_driver {
 /// Creates the driver of a run. The schedule must outlive the driver.
 using driver_factory = std::unique_ptr<cluster_driver>(const schedule&, trace::recorder*, note_logger);
 driver_factory make_replica_driver;
+driver_factory make_node_driver;
 
 /// Implements `target::run` for a schedule without shards.
 run_result run_one_cluster(const schedule& plan, const event_logger& logger, trace::recorder* recorder,

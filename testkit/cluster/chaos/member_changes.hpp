@@ -7,13 +7,14 @@
 //   none      removes each target
 
 #include "testkit/cluster/chaos/cluster_driver.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 
 class member_changes {
  public:
   /// @param cluster  must outlive this object
-  member_changes(networked_cluster& cluster, note_logger log)
+  member_changes(node_cluster& cluster, note_logger log)
       : cluster_(cluster), log_(std::move(log)), max_machines_(cluster.ids().size() + 2) {}
 
   void inject(const fault& spec, const std::vector<replica_id>& targets);
@@ -30,10 +31,10 @@ class member_changes {
   bool has_pending_removal() const;
   bool is_restored() const;
 
-  networked_cluster& cluster_;
+  node_cluster& cluster_;
   note_logger log_;
   std::size_t max_machines_;
-  std::vector<std::shared_ptr<const networked_cluster::admin_call>> removals_;
+  std::vector<std::shared_ptr<const node_cluster::admin_call>> removals_;
 };
 
 } // namespace troupe::testkit::chaos

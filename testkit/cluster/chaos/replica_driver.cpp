@@ -6,6 +6,7 @@
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
 #include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
+#include "testkit/cluster/course_cluster.hpp"
 #include "testkit/cluster/virtual_connection.hpp"
 
 #include <algorithm>
@@ -15,14 +16,12 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-class replica_driver final : public cluster_driver, private node_driver {
+/// What the drivers of both products share.
+template <class Cluster>
+class networked_driver : public cluster_driver, protected node_driver {
  public:
-  replica_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
-      : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)), steady_state_(cluster_, plan),
-        members_(cluster_, std::move(log)) {
-    if (plan.loaded != no_replica && !is_custom())
-      load_.emplace(cluster_, plan);
-  }
+  networked_driver(const schedule& plan, trace::recorder* recorder)
+      : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)) {}
 
   node_driver& nodes() override { return *this; }
   virtual_cluster& cluster() override { return cluster_; }
@@ -30,54 +29,8 @@ class replica_driver final : public cluster_driver, private node_driver {
   void on_delivery_status(virtual_network::status_hook hook) override {
     cluster_.on_delivery_status(std::move(hook));
   }
-  std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
-    return cluster_.runs_nodes() ? virtual_connection::describe(bytes) : std::string(bytes);
-  }
-
-  void submit(const planned_request& request) override {
-    const bool is_down = cluster_.runs_nodes() && request.to != no_replica && !cluster_.is_alive(request.to);
-    planned_.emplace(
-        cluster_.submit(request.command, request.client, is_down ? no_replica : request.to, request.retry),
-        request.number);
-  }
-  void set_call_times(replica_id id, call_times times) override {
-    if (cluster_.runs_nodes())
-      cluster_.set_call_times(id, times);
-  }
-  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    if (spec.kind == fault_kind::log_clock_step)
-      cluster_.advance_log_clocks(spec.skew);
-    else if (spec.kind == fault_kind::reconnect)
-      cluster_.reset_connections(targets.front());
-    else if (spec.kind == fault_kind::silence)
-      for (const auto id : targets)
-        cluster_.silence_connections(id, spec.inbound);
-    else if (spec.kind == fault_kind::backup || spec.kind == fault_kind::transfer)
-      call_node(spec, targets.front());
-    else if (cluster_.runs_nodes())
-      members_.inject(spec, targets);
-    else if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
-      cluster_.try_reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
-  }
-
-  /// A node's requests end at their timeout, so the earlier ones prove nothing.
-  void submit_probes(const std::set<replica_id>& faulty) override {
-    if (!cluster_.runs_nodes())
-      return;
-    const auto reads = is_custom() ? distinct_reads() : std::vector<command>();
-    for (const auto id : cluster_.ids())
-      if (!faulty.contains(id) && cluster_.is_member(id) && !(is_custom() && reads.empty()))
-        probes_.push_back({is_custom() ? reads.front() : command{"SET", "probe", to_string(id)}, id});
-  }
-
-  /// The requests of a faulty node stay there, while a course client turns to another replica.
-  std::size_t pending_probes() override {
-    const auto all = pending_requests();
-    return cluster_.runs_nodes() ? probes_.size() : all;
-  }
 
   std::size_t pending_requests() override {
-    repeat_probes();
     // Skip the completed prefix to avoid rescanning it on every step.
     const auto& all = cluster_.requests();
     const auto is_pending = [](const tracked_request& request) {
@@ -85,16 +38,59 @@ class replica_driver final : public cluster_driver, private node_driver {
     };
     while (first_pending_ < all.size() && !is_pending(all[first_pending_]))
       ++first_pending_;
-    std::erase_if(calls_, [](const auto& call) { return call->reply.has_value(); });
-    return probes_.size() + calls_.size() +
-           static_cast<std::size_t>(std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending_),
-                                                  all.end(), is_pending));
+    return static_cast<std::size_t>(
+        std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending_), all.end(), is_pending));
+  }
+
+  void verify(run_result& result) override {
+    result.violations = cluster_.verify();
+    result.history = cluster_.history();
+    for (const auto& request : cluster_.requests())
+      ++(request.replied_at ? result.completed : result.abandoned);
+  }
+
+ protected:
+  std::vector<command> reads_of_all_keys() const {
+    std::set<std::string> keys{"k0"};
+    for (const auto& request : schedule_.requests)
+      if (request.command.size() > 1)
+        keys.emplace(request.command[1]);
+    std::vector<command> reads;
+    reads.reserve(keys.size());
+    for (const auto& key : keys)
+      reads.push_back({"GET", key});
+    return reads;
+  }
+
+  const schedule& schedule_;
+  Cluster cluster_;
+
+ private:
+  static cluster_setup with_recorder(cluster_setup options, trace::recorder* recorder) {
+    options.recorder = recorder;
+    return options;
+  }
+
+  std::size_t first_pending_ = 0;
+};
+
+class course_driver final : public networked_driver<course_cluster> {
+ public:
+  using networked_driver::networked_driver;
+
+  std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
+    return std::string(bytes);
+  }
+  void submit(const planned_request& request) override {
+    cluster_.submit(request.command, request.client, request.to, request.retry);
+  }
+  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
+    if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
+      cluster_.try_reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
   }
 
   /// Promotes the replicas one at a time.
   bool restore_membership(instant deadline) override {
-    if (cluster_.runs_nodes())
-      return members_.restore(deadline);
     // A change is rejected while another is pending or there is no leader, so retry.
     constexpr duration retry_interval = std::chrono::milliseconds(20);
     const auto has_violation = [this] { return !cluster_.violations().empty(); };
@@ -116,13 +112,86 @@ class replica_driver final : public cluster_driver, private node_driver {
 
   /// Final reads detect lost writes.
   void submit_final_requests() override {
+    for (const auto& read : reads_of_all_keys())
+      cluster_.submit(read, {0xCFFF}, no_replica, {.retry_after = schedule_.setup.raft.election_timeout_max});
+  }
+
+  std::vector<std::string> check_steady_state() override {
+    return cluster_.ids().size() >= 3 && !compacts_often() ? steady_state_.check()
+                                                           : std::vector<std::string>();
+  }
+
+ private:
+  /// Frequent compaction forces snapshot transfers to lagging followers, so steady-state bounds do not hold.
+  bool compacts_often() const {
+    constexpr std::size_t threshold_bytes = 10'000;
+    const auto after = schedule_.setup.router.snapshot_after_bytes;
+    return after > 0 && after < threshold_bytes;
+  }
+
+  steady_state_checker steady_state_{cluster_, schedule_};
+};
+
+class troupe_node_driver final : public networked_driver<node_cluster> {
+ public:
+  troupe_node_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
+      : networked_driver(plan, recorder), members_(cluster_, std::move(log)) {
+    if (plan.loaded != no_replica && !is_custom())
+      load_.emplace(cluster_, plan);
+  }
+
+  std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
+    return virtual_connection::describe(bytes);
+  }
+
+  void submit(const planned_request& request) override {
+    const bool is_down = request.to != no_replica && !cluster_.is_alive(request.to);
+    planned_.emplace(
+        cluster_.submit(request.command, request.client, is_down ? no_replica : request.to, request.retry),
+        request.number);
+  }
+  void set_call_times(replica_id id, call_times times) override { cluster_.set_call_times(id, times); }
+  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
+    if (spec.kind == fault_kind::log_clock_step)
+      cluster_.advance_log_clocks(spec.skew);
+    else if (spec.kind == fault_kind::reconnect)
+      cluster_.reset_connections(targets.front());
+    else if (spec.kind == fault_kind::silence)
+      for (const auto id : targets)
+        cluster_.silence_connections(id, spec.inbound);
+    else if (spec.kind == fault_kind::backup || spec.kind == fault_kind::transfer)
+      call_node(spec, targets.front());
+    else
+      members_.inject(spec, targets);
+  }
+
+  /// A node's requests end at their timeout, so the earlier ones prove nothing.
+  void submit_probes(const std::set<replica_id>& faulty) override {
+    const auto reads = is_custom() ? distinct_reads() : std::vector<command>();
+    for (const auto id : cluster_.ids())
+      if (!faulty.contains(id) && cluster_.is_member(id) && !(is_custom() && reads.empty()))
+        probes_.push_back({is_custom() ? reads.front() : command{"SET", "probe", to_string(id)}, id});
+  }
+
+  /// The requests of a faulty node stay there, so only the probes count.
+  std::size_t pending_probes() override {
+    repeat_probes();
+    return probes_.size();
+  }
+
+  std::size_t pending_requests() override {
+    const auto probes = pending_probes();
+    std::erase_if(calls_, [](const auto& call) { return call->reply.has_value(); });
+    return probes + calls_.size() + networked_driver::pending_requests();
+  }
+
+  bool restore_membership(instant deadline) override { return members_.restore(deadline); }
+
+  /// Final reads detect lost writes.
+  void submit_final_requests() override {
     submit_probes({});
     for (const auto& read : is_custom() ? distinct_reads() : reads_of_all_keys())
-      if (cluster_.runs_nodes())
-        probes_.push_back({read, no_replica});
-      else
-        cluster_.submit(read, {0xCFFF}, no_replica,
-                        {.retry_after = schedule_.setup.raft.election_timeout_max});
+      probes_.push_back({read, no_replica});
   }
 
   bool is_applying() const override {
@@ -130,23 +199,15 @@ class replica_driver final : public cluster_driver, private node_driver {
   }
 
   std::vector<std::string> check_steady_state() override {
-    if (cluster_.runs_nodes() && !is_custom())
-      return members_.check_agreement();
-    return !cluster_.runs_nodes() && cluster_.ids().size() >= 3 && !compacts_often()
-               ? steady_state_.check()
-               : std::vector<std::string>();
+    return is_custom() ? std::vector<std::string>() : members_.check_agreement();
   }
 
   void verify(run_result& result) override {
-    result.violations = cluster_.verify();
+    networked_driver::verify(result);
     if (schedule_.troubled != no_replica && !is_custom())
-      for (auto& violation : check_progress(cluster_, schedule_))
-        result.violations.push_back(std::move(violation));
+      std::ranges::move(check_progress(cluster_, schedule_), std::back_inserter(result.violations));
     if (load_)
       std::ranges::move(load_->finish(), std::back_inserter(result.violations));
-    result.history = cluster_.history();
-    for (const auto& request : cluster_.requests())
-      ++(request.replied_at ? result.completed : result.abandoned);
     if (is_custom() && !result.passed())
       result.execution_order = execution_order();
   }
@@ -180,24 +241,7 @@ class replica_driver final : public cluster_driver, private node_driver {
         next.attempt = cluster_.submit(next.command, {0xCFFF}, next.to);
   }
 
-  static cluster_setup with_recorder(cluster_setup options, trace::recorder* recorder) {
-    options.recorder = recorder;
-    return options;
-  }
-
   bool is_custom() const { return schedule_.has_custom_state; }
-
-  std::vector<command> reads_of_all_keys() const {
-    std::set<std::string> keys{"k0"};
-    for (const auto& request : schedule_.requests)
-      if (request.command.size() > 1)
-        keys.emplace(request.command[1]);
-    std::vector<command> reads;
-    reads.reserve(keys.size());
-    for (const auto& key : keys)
-      reads.push_back({"GET", key});
-    return reads;
-  }
 
   std::vector<command> distinct_reads() const {
     const auto machine = schedule_.setup.make_state();
@@ -234,29 +278,23 @@ class replica_driver final : public cluster_driver, private node_driver {
     return numbers;
   }
 
-  /// Frequent compaction forces snapshot transfers to lagging followers, so steady-state bounds do not hold.
-  bool compacts_often() const {
-    constexpr std::size_t threshold_bytes = 10'000;
-    const auto after = schedule_.setup.router.snapshot_after_bytes;
-    return after > 0 && after < threshold_bytes;
-  }
-
-  const schedule& schedule_;
-  networked_cluster cluster_;
-  steady_state_checker steady_state_;
   member_changes members_;
   std::optional<load_checker> load_;
-  std::size_t first_pending_ = 0;
   std::vector<probe> probes_;
-  std::vector<std::shared_ptr<const networked_cluster::admin_call>> calls_; ///< each must get an answer
-  std::map<request_number, std::size_t> planned_;                           ///< the numbers in the schedule
+  std::vector<std::shared_ptr<const node_cluster::admin_call>> calls_; ///< each must get an answer
+  std::map<request_number, std::size_t> planned_;                      ///< the numbers in the schedule
 };
 
 } // namespace
 
 std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder,
-                                                    note_logger log) {
-  return std::make_unique<replica_driver>(plan, recorder, std::move(log));
+                                                    note_logger) {
+  return std::make_unique<course_driver>(plan, recorder);
+}
+
+std::unique_ptr<cluster_driver> make_node_driver(const schedule& plan, trace::recorder* recorder,
+                                                 note_logger log) {
+  return std::make_unique<troupe_node_driver>(plan, recorder, std::move(log));
 }
 
 } // namespace troupe::testkit::chaos

@@ -258,7 +258,7 @@ class key_value_node final : public target {
   }
 
   run_result run(const schedule& plan, const event_logger& logger, trace::recorder* recorder) const override {
-    return run_one_cluster(plan, logger, recorder, make_replica_driver);
+    return run_one_cluster(plan, logger, recorder, make_node_driver);
   }
   std::string describe(const schedule& plan) const override {
     const auto& setup = plan.setup;

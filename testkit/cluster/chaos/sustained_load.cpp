@@ -76,8 +76,7 @@ void sometimes_sustain_load(schedule& plan) {
   sort_and_number(plan);
 }
 
-load_checker::load_checker(networked_cluster& cluster, const schedule& plan)
-    : cluster_(cluster), plan_(plan) {
+load_checker::load_checker(node_cluster& cluster, const schedule& plan) : cluster_(cluster), plan_(plan) {
   for (auto at = load_begins_at; at < load_phase; at += 500ms)
     cluster.schedule_at(cluster.now() + at, [this] { sample_logs(); });
 }
@@ -90,7 +89,7 @@ void load_checker::sample_logs() {
                               status.commit_index - status.snapshot_index);
 }
 
-void load_checker::on_backup(std::shared_ptr<const networked_cluster::admin_call> call) {
+void load_checker::on_backup(std::shared_ptr<const node_cluster::admin_call> call) {
   cluster_.schedule_at(cluster_.now() + max_backup_time, [this, backup = std::move(call)] {
     if (!backup->reply || backup->reply->outcome != outcome::ok)
       slow_backup_ = fmt::format("a backup ends under load: one has not succeeded within {:g} s",

@@ -3,6 +3,7 @@
 // can execute. Other runs have too few requests to starve a snapshot, or to build up a backlog.
 
 #include "testkit/cluster/chaos/schedule.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 
@@ -16,9 +17,9 @@ void sometimes_sustain_load(schedule& plan);
 class load_checker {
  public:
   /// Both arguments must outlive this object.
-  load_checker(networked_cluster& cluster, const schedule& plan);
+  load_checker(node_cluster& cluster, const schedule& plan);
 
-  void on_backup(std::shared_ptr<const networked_cluster::admin_call> call);
+  void on_backup(std::shared_ptr<const node_cluster::admin_call> call);
   /// Checks that the logs have stayed bounded, that each backup has ended in time, that the writes have
   /// succeeded or were refused, and that the small client has not waited long. Returns the first violation of
   /// each.
@@ -27,7 +28,7 @@ class load_checker {
  private:
   void sample_logs();
 
-  networked_cluster& cluster_;
+  node_cluster& cluster_;
   const schedule& plan_;
   std::optional<std::string> long_log_, slow_backup_;
 };

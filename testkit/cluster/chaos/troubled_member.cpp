@@ -112,11 +112,11 @@ void sort_and_number_items(std::vector<Item>& items) {
     items[i].number = i;
 }
 
-std::optional<std::string> find_slow_request(const networked_cluster& cluster, const schedule& plan) {
+std::optional<std::string> find_slow_request(const node_cluster& cluster, const schedule& plan) {
   const bool has_slow_link = std::ranges::count(plan.faults, fault_kind::throttle, &fault::kind) > 0;
   const auto limit = has_slow_link ? max_wait_behind_slow_link : max_wait;
   for (const auto& request : cluster.requests())
-    if (request.last_target != plan.troubled && request.problem != networked_cluster::node_has_crashed &&
+    if (request.last_target != plan.troubled && request.problem != node_cluster::node_has_crashed &&
         request.replied_at.value_or(never) > request.sent_at + limit)
       return fmt::format("one troubled member holds up no other: {} at {}, from {:.3f} s, took over {:g} s",
                          request.mid, to_string(request.last_target),
@@ -146,7 +146,7 @@ void sort_and_number(schedule& plan) {
   sort_and_number_items(plan.requests);
 }
 
-std::optional<std::string> find_wrong_time(const networked_cluster& cluster) {
+std::optional<std::string> find_wrong_time(const node_cluster& cluster) {
   const auto true_time = [&](instant at) { return cluster.true_wall_time().ms - (cluster.now() - at) / 1ms; };
   for (const auto& entry : cluster.executed_log()) {
     const auto write = entry ? decode_request(*entry) : std::nullopt;
@@ -172,7 +172,7 @@ void sometimes_trouble_one_member(schedule& plan) {
   sort_and_number(plan);
 }
 
-std::vector<std::string> check_progress(const networked_cluster& cluster, const schedule& plan) {
+std::vector<std::string> check_progress(const node_cluster& cluster, const schedule& plan) {
   std::vector<std::string> violations;
   for (auto violation : {find_slow_request(cluster, plan), find_wrong_time(cluster)})
     if (violation)

@@ -3,6 +3,7 @@
 // recovers in the end. These check that the other two nodes keep serving their clients.
 
 #include "testkit/cluster/chaos/schedule.hpp"
+#include "testkit/cluster/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 
@@ -15,7 +16,7 @@ void sometimes_trouble_one_member(schedule& plan);
 /// Checks that each request at another node has succeeded within a few seconds, that the time of each
 /// write is the true one, and that none was sent again while it was on its way. Returns the first violation
 /// of each.
-std::vector<std::string> check_progress(const networked_cluster& cluster, const schedule& plan);
+std::vector<std::string> check_progress(const node_cluster& cluster, const schedule& plan);
 
 // ---- shared with sustained_load.hpp
 
@@ -24,6 +25,6 @@ void use_plain_cluster(schedule& plan, random_source& rng, std::size_t nodes);
 /// Puts the faults and the requests into the order of their times.
 void sort_and_number(schedule& plan);
 /// Finds a write whose time is more than a second from the true one.
-std::optional<std::string> find_wrong_time(const networked_cluster& cluster);
+std::optional<std::string> find_wrong_time(const node_cluster& cluster);
 
 } // namespace troupe::testkit::chaos

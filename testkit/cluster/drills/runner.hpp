@@ -1,8 +1,9 @@
 #pragma once
-// Executes drill statements on a networked_cluster.
+// Executes drill statements on a course_cluster.
 
 #include "actors/json/codec.hpp"
 #include "actors/trace/decisions.hpp"
+#include "testkit/cluster/course_cluster.hpp"
 #include "testkit/cluster/drills/initial_state.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
 
@@ -174,7 +175,7 @@ class runner {
   std::map<replica_id, std::string> rejections_;            ///< from the last statement other than `expect`
   std::set<std::tuple<replica_id, raft::act, raft::because>> decisions_; ///< likewise
   std::vector<std::string> expected_violations_;
-  networked_cluster cluster_; ///< destroyed first, because its hooks use the members above
+  course_cluster cluster_; ///< destroyed first, because its hooks use the members above
 };
 
 } // namespace troupe::testkit::drills

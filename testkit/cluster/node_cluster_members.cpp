@@ -1,5 +1,4 @@
-// The members of a networked_cluster that runs nodes: their names and addresses, and the calls that change
-// them.
+// The members of a node_cluster: their names and addresses, and the calls that change them.
 
 #include "actors/node/directory/stored_state.hpp"
 #include "protocol/cluster/host_port.hpp"
@@ -20,12 +19,12 @@ std::string address_of(replica_id machine) { return fmt::format("127.0.0.1:{}", 
 
 // ---- names and addresses
 
-replica_id networked_cluster::machine_at(const std::string& address) const {
+replica_id node_cluster::machine_at(const std::string& address) const {
   return ids().at(parse_host_port(address).value().port - first_port);
 }
 
 /// A node lists every name that exists when it starts, at the newest machine that has it.
-actors::node_identity networked_cluster::identity_of(replica_id id) const {
+actors::node_identity node_cluster::identity_of(replica_id id) const {
   std::map<std::string, replica_id> listed;
   for (const auto other : machines_[id.value].lists_only_founders ? initial_members().voters : ids())
     listed[machines_[other.value].name] = other;
@@ -36,7 +35,7 @@ actors::node_identity networked_cluster::identity_of(replica_id id) const {
   return identity;
 }
 
-std::vector<cluster::initial_member> networked_cluster::founders() const {
+std::vector<cluster::initial_member> node_cluster::founders() const {
   std::vector<cluster::initial_member> all;
   for (const auto id : initial_members().voters)
     all.push_back({id, to_string(id), address_of(id)});
@@ -45,7 +44,7 @@ std::vector<cluster::initial_member> networked_cluster::founders() const {
 
 // ---- checks
 
-void networked_cluster::on_has_id(virtual_node& node, const disk::log_identity& identity) {
+void node_cluster::on_has_id(virtual_node& node, const disk::log_identity& identity) {
   const auto& name = machines_[node.id.value].name;
   if (std::exchange(node.member, identity.self) != identity.self && to_string(identity.self) != name &&
       recorder())
@@ -61,9 +60,7 @@ void networked_cluster::on_has_id(virtual_node& node, const disk::log_identity& 
                               to_string(identity.self)));
 }
 
-bool networked_cluster::on_fatal(virtual_node& node, const std::string& reason) {
-  if (!runs_nodes())
-    return false;
+bool node_cluster::on_fatal(virtual_node& node, const std::string& reason) {
   machines_[node.id.value].stop_reason = reason;
   if (reason.starts_with(actors::node_has_left))
     return has_left(node.id);
@@ -74,7 +71,7 @@ bool networked_cluster::on_fatal(virtual_node& node, const std::string& reason) 
 }
 
 /// Writes still go through the sessions, which decide whether a removal is executed.
-const actors::node_members& networked_cluster::committed_members() const {
+const actors::node_members& node_cluster::committed_members() const {
   if (!member_replay_)
     member_replay_.emplace(actors::make_key_value_store).set_founders(founders());
   for (const auto& log = committed(); next_member_entry_ < log.size() && log[next_member_entry_];
@@ -92,17 +89,16 @@ const actors::node_members& networked_cluster::committed_members() const {
   return member_replay_->members();
 }
 
-bool networked_cluster::has_converged() const {
+bool node_cluster::has_converged() const {
   auto remaining = ids();
-  std::erase_if(remaining, [this](replica_id id) { return runs_nodes() && has_left(id); });
+  std::erase_if(remaining, [this](replica_id id) { return has_left(id); });
   return have_converged(remaining) &&
          std::ranges::none_of(remaining, [this](replica_id id) { return is_router_busy(id); });
 }
 
 // ---- calls
 
-replica_id networked_cluster::add_node(replica_id namesake) {
-  require_nodes("names");
+replica_id node_cluster::add_node(replica_id namesake) {
   if (namesake != no_replica)
     find(namesake);
   const auto id = add_machine().id;
@@ -112,10 +108,9 @@ replica_id networked_cluster::add_node(replica_id namesake) {
   return id;
 }
 
-std::shared_ptr<const networked_cluster::admin_call>
-networked_cluster::submit_admin(replica_id at, actors::submission request, call_name call,
-                                std::shared_ptr<admin_call> result) {
-  require_nodes("this call", call);
+std::shared_ptr<const node_cluster::admin_call>
+node_cluster::submit_admin(replica_id at, actors::submission request, call_name call,
+                           std::shared_ptr<admin_call> result) {
   controlled_node(at, call);
   if (!is_alive(at))
     throw_usage_error(call, fmt::format("{} is down, so nothing can be submitted there", to_string(at)));
@@ -124,26 +119,25 @@ networked_cluster::submit_admin(replica_id at, actors::submission request, call_
 }
 
 /// A node answers at its timeout, unless it is paused.
-networked_cluster::admin_call networked_cluster::await(const std::shared_ptr<const admin_call>& result,
-                                                       call_name call) {
+node_cluster::admin_call node_cluster::await(const std::shared_ptr<const admin_call>& result,
+                                             call_name call) {
   if (run_until([&] { return result->reply.has_value(); },
                 deadline_after(request_timeout_ + default_timeout, call)))
     return *result;
   return {reply{outcome::unknown, "the node has not answered"}};
 }
 
-std::shared_ptr<const networked_cluster::admin_call>
-networked_cluster::begin_removal(replica_id at, replica_id member, call_name call) {
-  require_nodes("this call", call);
+std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_removal(replica_id at, replica_id member,
+                                                                            call_name call) {
   find(member, call);
   return submit_admin(at, {.admin = troupe::remove_member{machines_[member.value].name}}, call);
 }
 
-reply networked_cluster::remove_member(replica_id at, replica_id member) {
+reply node_cluster::remove_member(replica_id at, replica_id member) {
   return *await(begin_removal(at, member)).reply;
 }
 
-state_comparison networked_cluster::compare_states(replica_id at) {
+state_comparison node_cluster::compare_states(replica_id at) {
   auto [answer, comparison, unused] =
       await(submit_admin(at, {.admin = troupe::compare_states{}}, "compare_states"));
   if (answer->outcome != outcome::ok)
@@ -151,8 +145,7 @@ state_comparison networked_cluster::compare_states(replica_id at) {
   return comparison;
 }
 
-loaded_state networked_cluster::load_directory(replica_id id) {
-  require_nodes("directories of this kind");
+loaded_state node_cluster::load_directory(replica_id id) {
   auto files = stopped_node(id).storage.disk->copy();
   return actors::load_stored_state(files, application, settings().make_state);
 }
