@@ -1,6 +1,5 @@
 #pragma once
-// A replica with any state machine, transport and storage. With the JSON transport, it is the course replica.
-// Unstable.
+// The course replica, with any state machine and storage. Unstable.
 
 #include "actors/actor_group.hpp"
 #include "actors/network.hpp"
@@ -10,8 +9,6 @@
 #include "actors/state/key_value_store.hpp"
 
 #include <memory>
-#include <optional>
-#include <vector>
 
 namespace troupe::actors {
 
@@ -42,15 +39,6 @@ class replica : public actor_group {
 
   /// Passes a message from the transport to the network actor.
   void receive(std::string bytes);
-  /// Delivers a message from a replica in the same process, without validation.
-  void receive(raft::received message);
-  /// Delivers requests from clients in the same process. The replies go to the transport.
-  /// @throws std::invalid_argument, and delivers nothing, if a command is empty
-  void receive(std::vector<client_request> requests);
-
-  /// Steps the clock that timestamps entries forward, for simulators. That clock starts at `host.wall_clock`,
-  /// and then follows the monotonic clock. The course's protocol has none. Not thread-safe.
-  void advance_log_clock(std::chrono::milliseconds amount);
 
   const replica_handles& handles() const { return *handles_; }
   /// See `inspect`.
@@ -61,7 +49,6 @@ class replica : public actor_group {
           std::shared_ptr<replica_handles> handles);
 
   std::shared_ptr<replica_handles> handles_;
-  std::optional<std::chrono::microseconds> log_origin_; ///< see `set_log_clock`
 };
 
 } // namespace troupe::actors

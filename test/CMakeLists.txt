@@ -88,9 +88,6 @@ foreach(example bank lost_leader split)
   troupe_test_helper(example_${example} ../docs/examples/${example}.cpp troupe_testkit)
   add_test(NAME "example ${example}" COMMAND example_${example})
 endforeach()
-troupe_test_helper(own_actor_system app/own_actor_system.cpp troupe_actors)
-set(caf_applications "replicas run in an application's actor system")
-add_test(NAME ${caf_applications} COMMAND own_actor_system)
 
 # Real nodes, on loopback. scripts/node-faults and scripts/bench run tally_node.
 if(TARGET troupe_node)
@@ -112,7 +109,7 @@ if(TARGET troupe_node)
 endif()
 # TSan misses the synchronization of ordinary CAF actors, because the packaged library is not instrumented. To check
 # these programs for races, run them with a CAF that was built with TSan.
-if(TROUPE_SANITIZE MATCHES "thread" AND CAF_VERSION VERSION_LESS 1)
+if(caf_applications AND TROUPE_SANITIZE MATCHES "thread" AND CAF_VERSION VERSION_LESS 1)
   set_tests_properties(${caf_applications} PROPERTIES ENVIRONMENT TSAN_OPTIONS=report_bugs=0)
 endif()
 

@@ -1,7 +1,7 @@
-// Replicas in an application's actor system, on real time, with the default clock and limits.
+// Replicas in an actor system that outlives them, on real time: how they end after a failure.
 
 #include "actors/disk/memory_storage.hpp"
-#include "actors/replica.hpp"
+#include "test/support/json_setup.hpp"
 
 #include <caf/actor_registry.hpp>
 #include <doctest/doctest.h>
@@ -21,14 +21,14 @@ namespace {
 
 constexpr auto hang_timeout = 30s;
 
-/// ECHO returns its argument, and any other command the log time. While `is_broken`, it throws instead.
-struct echo_machine : small_state_machine<echo_machine> {
+/// Replies with nothing. While `is_broken`, it throws instead.
+struct fragile_machine : small_state_machine<fragile_machine> {
   bool is_read(const command&) const override { return false; }
   std::string read(const command&, wall_time) override { return ""; }
-  std::string apply(const command& cmd, const apply_context& ctx) override {
+  std::string apply(const command&, const apply_context&) override {
     if (*is_broken)
       throw std::runtime_error("broken");
-    return cmd[0] == "ECHO" ? std::string(cmd[1]) : std::to_string(ctx.time.ms);
+    return "";
   }
   void save(std::string&) const {}
   void load(snapshot_parser&) {}
@@ -37,35 +37,33 @@ struct echo_machine : small_state_machine<echo_machine> {
 
 /// Three replicas that pass their messages directly, and whose `host.fatal` returns.
 struct application {
-  struct member : replica_transport {
-    void send(replica_id to, peer_message message) override {
+  struct member : json::transport {
+    void send(std::string_view message) override {
       owner->all_started.wait();
       if (is_link_broken)
         throw std::runtime_error("broken");
+      const auto to = field_of(message, "dst");
+      if (field_of(message, "type") == "ok")
+        owner->update([&] { owner->answered_by[field_of(message, "MID")] = this; });
       for (auto& peer : owner->members)
-        if (&peer != this && (to == peer.id || to == no_replica))
-          peer.replica->receive(raft::received{id, message});
+        if (&peer != this && (to == peer.id || to == "FFFF"))
+          peer.replica->receive(std::string(message));
     }
-    void send_reply(client_reply reply) override {
-      if (const auto* const ok = std::get_if<client_ok>(&reply))
-        owner->update([&] { owner->answers[ok->id.mid] = {this, ok->result}; });
-    }
+    bool needs_hello() const override { return false; }
+
     application* owner = nullptr;
-    replica_id id;
+    std::string id;
     std::atomic<bool> is_state_broken = false;
     std::atomic<bool> is_link_broken = false;
     actors::memory_storage disk;
+    std::optional<json_setup> endpoint;
     std::optional<actors::replica> replica;
-  };
-  struct answer {
-    member* from = nullptr;
-    std::optional<std::string> result;
   };
 
   application() {
     for (std::uint16_t id = 0; auto& next : members) {
       next.owner = this;
-      next.id = {id++};
+      next.id = to_string(replica_id{id++});
       next.replica.emplace(threads.system(), setup_of(next));
     }
     all_started.count_down();
@@ -73,22 +71,24 @@ struct application {
   ~application() { stop(); }
 
   actors::replica_setup setup_of(member& node) {
-    return {
-        .self = node.id,
-        .members = {.voters = {{0}, {1}, {2}}, .learners = {}},
-        .transport = node,
-        .disk = &node.disk,
-        .host = {.fatal = [this](const std::string& reason) { update([&] { errors.push_back(reason); }); }},
-        .raft = {.election_timeout_min = 100ms,
+    std::vector<std::string> peers{"0000", "0001", "0002"};
+    std::erase(peers, node.id);
+    auto setup =
+        node.endpoint.emplace(node.id, peers, node)
+            .setup(
+                node.disk,
+                {.fatal = [this](const std::string& reason) { update([&] { errors.push_back(reason); }); }},
+                {.election_timeout_min = 100ms,
                  .election_timeout_max = 300ms,
                  .heartbeat_interval = 20ms,
                  .startup_delay = 0ms,
-                 .lease = 0ms},
-        .make_state = [&node] {
-          auto made = std::make_unique<echo_machine>();
-          made->is_broken = &node.is_state_broken;
-          return made;
-        }};
+                 .lease = 0ms});
+    setup.make_state = [&node] {
+      auto made = std::make_unique<fragile_machine>();
+      made->is_broken = &node.is_state_broken;
+      return made;
+    };
+    return setup;
   }
 
   void stop() {
@@ -111,38 +111,37 @@ struct application {
       REQUIRE(std::chrono::steady_clock::now() < deadline);
   }
 
-  /// Sends the request to one replica after another, until one has executed it.
-  answer execute(const std::string& mid, const command& cmd) {
-    update([&] { answers.erase(mid); });
+  /// Sends a write to one replica after another, and returns the one that has executed it.
+  member& write(const std::string& mid) {
     std::size_t attempts = 0;
-    await([&] { return answers.contains(mid); },
+    await([&] { return answered_by.contains(mid); },
           [&] {
-            members.at(attempts++ % members.size())
-                .replica->receive(std::vector<client_request>{{{"client", mid}, cmd}});
+            auto& next = members.at(attempts++ % members.size());
+            next.replica->receive(put_message(next.id, mid, "k", "v"));
           });
     const std::lock_guard lock(mutex);
-    return answers.at(mid);
+    return *answered_by.at(mid);
   }
 
   /// Lets `fault` hit the leader. Requires that the others go on, and that its four actors end. Returns the
   /// only fatal error.
   std::string error_after(const std::function<void(member&)>& fault) {
-    auto& leader = *execute("before", {"TIME"}).from;
+    auto& leader = write("before");
     const auto& registry = threads.system().registry();
     const auto running = registry.running();
     fault(leader);
-    execute("meanwhile", {"TIME"});
+    write("meanwhile");
     await([&] { return registry.running() == running - 4; });
-    CHECK(execute("after", {"TIME"}).from != &leader);
+    CHECK(&write("after") != &leader);
     stop();
     const std::lock_guard lock(mutex);
     REQUIRE(errors.size() == 1);
     return errors.front();
   }
 
-  std::mutex mutex; ///< guards `answers` and `errors`
+  std::mutex mutex; ///< guards `answered_by` and `errors`
   std::condition_variable changed;
-  std::map<std::string, answer> answers; ///< by MID
+  std::map<std::string, member*> answered_by; ///< by MID
   std::vector<std::string> errors;
   std::latch all_started{1};
   actors::threaded_system threads{2};
@@ -150,26 +149,6 @@ struct application {
 };
 
 } // namespace
-
-TEST_CASE_FIXTURE(application, "embedded replicas: log time starts at the wall clock, and advances") {
-  const auto first = std::stoll(execute("1", {"TIME"}).result.value());
-  CHECK(std::chrono::abs(std::chrono::system_clock::now().time_since_epoch() -
-                         std::chrono::milliseconds(first)) < hang_timeout);
-  CHECK(std::stoll(execute("2", {"TIME"}).result.value()) > first);
-}
-
-TEST_CASE_FIXTURE(application,
-                  "embedded replicas: a large command is accepted, and its retry gets the reply") {
-  for (const std::size_t bytes : {2'000U, 100'000U}) {
-    const std::string text(bytes, 'x');
-    for (int attempt = 0; attempt < 2; ++attempt)
-      CHECK((execute(std::to_string(bytes), {"ECHO", text}).result == text));
-  }
-}
-
-TEST_CASE_FIXTURE(application, "embedded replicas: an empty command is refused") {
-  CHECK_THROWS_AS(members[0].replica->receive(std::vector<client_request>(1)), std::invalid_argument);
-}
 
 TEST_CASE("embedded replicas: an exception stops all four actors, and another replica leads") {
   CHECK(application().error_after([](auto& leader) { leader.is_state_broken = true; }) == "router: broken");
