@@ -1,6 +1,8 @@
+#include "protocol/small_state_machine.hpp"
 #include "protocol/snapshot_format.hpp"
 
 #include <doctest/doctest.h>
+#include <malloc.h>
 
 using namespace troupe;
 
@@ -91,4 +93,30 @@ TEST_CASE("snapshot parser: the offset of an error includes earlier chunks") {
   in.feed(std::string("\x80\0", 2), true); // a longer form of 0
   in.number();
   CHECK(in.error() == "byte 3 of the snapshot: invalid number");
+}
+
+TEST_CASE("snapshot buffer: a small state machine loads its snapshot from little more than one copy") {
+  static const auto allocated = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  struct gauge : small_state_machine<gauge> {
+    gauge() = default;
+    bool is_read(const command&) const override { return true; }
+    std::string read(const command&, wall_time) override { return ""; }
+    std::string apply(const command&, const apply_context&) override { return ""; }
+    void save(std::string&) const {}
+    void load(snapshot_parser& in) {
+      peak = allocated();
+      in.text_part(UINT64_MAX);
+    }
+    std::size_t peak = 0;
+  };
+  const std::string chunk(1 << 20, 'x');
+  for (const std::size_t chunks : {9U, 17U, 24U}) { // a buffer that doubles is half empty after the first two
+    gauge machine;
+    const auto reader = machine.make_snapshot_reader();
+    const auto before = allocated();
+    for (std::size_t i = 1; i <= chunks; ++i)
+      REQUIRE_FALSE(reader->read(chunk, i == chunks));
+    machine.load_snapshot(*reader);
+    CHECK(machine.peak <= before + chunks * chunk.size() * 5 / 4);
+  }
 }
