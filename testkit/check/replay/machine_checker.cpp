@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <map>
 #include <stdexcept>
 #include <string_view>
 
@@ -15,11 +16,23 @@ namespace troupe::replay {
 
 namespace {
 
-/// Snapshots get this many bytes for each write, plus the size of the write. A small state is therefore
-/// restored after every write, and a large one rarely enough that the check stays linear.
+/// In a short run, a state of up to this size is saved and restored after every write.
 constexpr std::size_t snapshot_budget_bytes = 16 << 10;
+constexpr std::size_t short_run_writes = 1'024, short_run_reads = 4'096;
+/// In a long run, that size shrinks to this one.
+constexpr std::size_t min_budget_bytes = 128;
+/// The first uses of a command are always checked, however large the state is by then.
+constexpr std::size_t always_checked_uses = 3, max_command_names = 32;
 /// A snapshot is loaded in this many chunks, because a reader must accept chunks that end anywhere.
 constexpr std::size_t snapshot_chunks = 7;
+
+/// The bytes of snapshots that the nth call may cost. Beyond a short run it falls with the square, so that
+/// all further calls together cost about as much again, plus `min_budget_bytes` each.
+std::size_t budget_of_call(std::size_t nth, std::size_t short_run) {
+  return nth <= short_run
+             ? snapshot_budget_bytes
+             : std::max(min_budget_bytes, snapshot_budget_bytes * short_run / nth * short_run / nth);
+}
 
 /// Ends the replay at the first violation.
 struct contract_violation : std::runtime_error {
@@ -53,15 +66,16 @@ class compared_machines final : public state_machine {
   }
   std::string read(const command& cmd, wall_time now) override {
     auto reply = run_on_all(cmd, [&](state_machine& machine) { return machine.read(cmd, now); });
-    if (is_snapshot_current_ && snapshot_.size() <= snapshot_budget_bytes && save(*original_) != snapshot_)
+    if (is_snapshot_current_ && snapshot_.size() <= budget_of_call(++reads_, short_run_reads) &&
+        save(*original_) != snapshot_)
       throw contract_violation(
           fmt::format("reads do not change the state: {} changes the snapshot", last_command()));
     return reply;
   }
   std::string apply(const command& cmd, const apply_context& ctx) override {
     auto reply = run_on_all(cmd, [&](state_machine& machine) { return machine.apply(cmd, ctx); });
-    budget_ += snapshot_budget_bytes + cmd.total_bytes();
-    is_snapshot_current_ = budget_ >= snapshot_.size();
+    budget_ += budget_of_call(++writes_, short_run_writes) + cmd.total_bytes();
+    is_snapshot_current_ = is_new_kind(cmd) || budget_ >= snapshot_.size();
     if (is_snapshot_current_)
       check_snapshots();
     return reply;
@@ -82,6 +96,13 @@ class compared_machines final : public state_machine {
   std::string last_command() const { return printable(to_string(last_command_)); }
   std::string save(state_machine& machine) const {
     return naming_errors("saving a snapshot after", last_command_, [&] { return serialize(machine); });
+  }
+
+  bool is_new_kind(const command& cmd) {
+    auto uses = uses_.find(cmd[0]);
+    if (uses == uses_.end() && uses_.size() < max_command_names)
+      uses = uses_.emplace(cmd[0], 0).first;
+    return uses != uses_.end() && ++uses->second <= always_checked_uses;
   }
 
   /// The twin runs last. If a clock ticks meanwhile, it differs too, and the snapshot is not blamed.
@@ -150,7 +171,8 @@ class compared_machines final : public state_machine {
   std::unique_ptr<state_machine> twin_;
   std::unique_ptr<state_machine> restored_;
   command last_command_;
-  std::size_t budget_ = 0;
+  std::size_t writes_ = 0, reads_ = 0, budget_ = 0;
+  std::map<std::string, std::size_t, std::less<>> uses_; ///< of the writes, by name
   bool is_snapshot_current_ = true;
   std::string snapshot_;                           ///< the latest of `original_`
   std::unique_ptr<snapshot_writer> open_snapshot_; ///< of the same state, but not serialized yet
