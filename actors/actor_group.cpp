@@ -26,11 +26,14 @@ log_index find_last(const raft::stored_state& stored, bool (*matches)(const raft
 } // namespace
 
 actor_group::actor_group(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup raft,
-                         storage& disk, host& services, bool (*is_checksum)(const raft::entry&))
+                         storage& disk, host& services, bool (*is_checksum)(const raft::entry&),
+                         const std::function<void(raft::stored_state&)>& on_loaded)
     : consensus_(std::move(handles)) {
   services.self = raft.self;
   // Both of these may throw, so they come before any other actor is spawned.
   raft.recovered = disk.load();
+  if (on_loaded)
+    on_loaded(raft.recovered);
   const auto& stored = raft.recovered;
   startup_ = {stored.snapshot ? stored.snapshot->data->size() : 0, stored.snapshot_index(),
               std::max(stored.commit, stored.snapshot_index()),

@@ -50,9 +50,11 @@ class actor_group {
   /// @param raft  `recovered` is loaded from `disk`
   /// @param services  completed for this node; pass it to the other actors
   /// @param is_checksum  finds `startup_work::last_checksum`; may be null
+  /// @param on_loaded  sees the stored state before Raft does; may be null
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
   actor_group(spawner where, std::shared_ptr<consensus_handles> handles, raft_setup raft, storage& disk,
-              host& services, bool (*is_checksum)(const raft::entry&) = nullptr);
+              host& services, bool (*is_checksum)(const raft::entry&) = nullptr,
+              const std::function<void(raft::stored_state&)>& on_loaded = nullptr);
 
   /// Spawns an actor that exits with this node.
   template <class Actor, class... Args>

@@ -274,6 +274,7 @@ struct log_room_request {
 
 struct log_room {
   room_level level = room_level::ample;
+  log_index snapshot = {}; ///< of the last one that has durably replaced the log since the start
   TROUPE_FIELDS("log_room", level);
 };
 

@@ -144,6 +144,58 @@ struct responses_lost {
   TROUPE_CODED_FIELDS("responses_lost", 14, session, last_number);
 };
 
+// ---- upgrades. The leader proposes these entries, and one that is out of date has no effect.
+
+/// Ends a range of the log, for which the members then report the hash of their replies.
+struct reply_mark {
+  log_index previous; ///< the last mark
+  bool operator==(const reply_mark&) const = default;
+  TROUPE_CODED_FIELDS("reply_mark", 1, previous);
+};
+
+/// The hash that a majority of the voters had at a mark.
+struct reply_record {
+  log_index mark;
+  std::optional<std::uint64_t> hash; ///< absent if no majority has agreed
+  bool operator==(const reply_record&) const = default;
+  TROUPE_CODED_FIELDS("reply_record", 2, mark, hash);
+};
+
+/// All members run this version or a later one.
+struct raise_version {
+  std::uint32_t version = 0;
+  replica_id last_id; ///< the highest that the leader knew, so that no member has joined since
+  bool operator==(const raise_version&) const = default;
+  TROUPE_CODED_FIELDS("raise_version", 3, version, last_id);
+};
+
+using upgrade_entry = std::variant<reply_mark, reply_record, raise_version>;
+
+/// The hashes of the replies that have no record yet. Snapshots store this.
+struct reply_hashes {
+  log_index recorded = {}; ///< the last mark that has its record
+  log_index mark = {};     ///< the last mark
+  log_index last_write = {};
+  std::uint64_t marked = 0;  ///< of the replies between those two marks
+  std::uint64_t running = 0; ///< of the later ones
+
+  bool awaits_record() const { return mark != recorded; }
+  bool operator==(const reply_hashes&) const = default;
+  TROUPE_FIELDS("reply_hashes", recorded, mark, last_write, marked, running);
+};
+
+struct reply_report {
+  reply_hashes hashes = {};
+  std::optional<log_index> replay_end = {}; ///< the last write before this start, once the node has got there
+  bool abstains = false;                    ///< its directory has other hashes, or may still have
+  bool is_inherited = false; ///< a snapshot from the leader has brought some of the replies without a record
+
+  /// Whether records cover the whole replay.
+  bool is_compared() const { return replay_end && hashes.recorded >= *replay_end; }
+  bool operator==(const reply_report&) const = default;
+  TROUPE_FIELDS("reply_report", hashes, replay_end, abstains, is_inherited);
+};
+
 // ---- reads and health
 
 /// Asks the leader for a read index (Raft thesis 6.4), for all reads that the sender has got so far.
@@ -169,7 +221,11 @@ struct member_report {
   log_index stored;
   bool is_fit = false;  ///< to become the leader
   bool is_full = false; ///< its log can take no further entry
-  TROUPE_CODED_FIELDS("member_report", 17, applied, stored, is_fit, is_full);
+  std::uint32_t program_version = 0;
+  std::uint32_t cluster_version = 0; ///< as far as it has applied the log
+  reply_report replies = {};
+  TROUPE_CODED_FIELDS("member_report", 17, applied, stored, is_fit, is_full, program_version, cluster_version,
+                      replies);
 };
 
 // ---- leadership transfers

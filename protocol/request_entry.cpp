@@ -12,6 +12,7 @@ namespace {
 /// A request begins with the length of its client's name, which cannot be one of these.
 constexpr std::uint32_t session_marker = UINT32_MAX;
 constexpr std::uint32_t admission_marker = UINT32_MAX - 1;
+constexpr std::uint32_t upgrade_marker = UINT32_MAX - 2;
 
 template <class Content>
 struct marked_entry {
@@ -107,6 +108,19 @@ raft::entry_data encode_open_session(const open_session& request) {
 
 raft::entry_data encode_admit_member(const admit_member& join) {
   return encoding::to_entry_data(marked_entry<admit_member>{admission_marker, join});
+}
+
+raft::entry_data encode_upgrade_entry(const upgrade_entry& entry) {
+  return encoding::to_entry_data(marked_entry<upgrade_entry>{upgrade_marker, entry});
+}
+
+std::optional<upgrade_entry> decode_upgrade_entry(const raft::entry_data& data) {
+  return decode_marked<upgrade_entry>(data, upgrade_marker);
+}
+
+std::optional<upgrade_entry> decode_upgrade_entry(const raft::entry& entry) {
+  const auto* const data = std::get_if<raft::entry_data>(&entry.payload);
+  return data ? decode_upgrade_entry(*data) : std::nullopt;
 }
 
 std::optional<admit_member> decode_admit_member(const raft::entry_data& data) {

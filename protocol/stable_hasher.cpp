@@ -29,4 +29,8 @@ void stable_hasher::add_chunk(std::string_view text) {
 
 std::uint64_t stable_hasher::value() const { return XXH64_digest(&state_->hash); }
 
+std::uint64_t stable_hash(std::string_view bytes, std::uint64_t seed) {
+  return XXH64(bytes.data(), bytes.size(), seed);
+}
+
 } // namespace troupe

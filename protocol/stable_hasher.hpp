@@ -30,4 +30,7 @@ class stable_hasher {
   std::unique_ptr<state> state_;
 };
 
+/// The XXH64 hash of these bytes. Unlike a `stable_hasher`, it allocates nothing.
+std::uint64_t stable_hash(std::string_view bytes, std::uint64_t seed);
+
 } // namespace troupe

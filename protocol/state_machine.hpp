@@ -43,12 +43,14 @@ class snapshottable {
   virtual void load_snapshot(raft::snapshot_reader& parsed) = 0;
 };
 
-/// The log position, timestamp and request id of the command being applied.
+/// The log position, timestamp, request id and version of the command being applied.
 struct apply_context {
   log_index index;
   term_number term;
   wall_time time; ///< assigned by the leader; never decreases between entries
   const request_id& request;
+  /// The cluster's version at this entry; see `node_options::version`. It never decreases between entries.
+  std::uint32_t version = 1;
 };
 
 class state_machine;

@@ -2,12 +2,14 @@
 troupe_library(troupe_node_runtime INSTALL PRECOMPILE caf
   SOURCES applier.cpp network.cpp node_actors.cpp node_runtime.cpp router.cpp submission.cpp supervisor.cpp
           applier/backup.cpp applier/execution_reporter.cpp applier/node_members.cpp applier/node_sessions.cpp
-          applier/node_state.cpp applier/parts.cpp applier/work_scheduler.cpp
+          applier/node_state.cpp applier/parts.cpp applier/replay_check.cpp applier/replies.cpp
+          applier/reply_ledger.cpp applier/work_scheduler.cpp
           directory/founding.cpp directory/stored_state.cpp
           network/frames.cpp network/peer_connections.cpp
           router/forwarder.cpp router/read_tracker.cpp router/write_window.cpp
           supervisor/admin_requests.cpp supervisor/admission.cpp supervisor/health_monitor.cpp supervisor/log_clock.cpp
-          supervisor/status_keeper.cpp supervisor/transfer_requests.cpp
+          supervisor/snapshot_requests.cpp supervisor/status_keeper.cpp supervisor/transfer_requests.cpp
+          supervisor/upgrade_planner.cpp
   PUBLIC troupe_actors troupe_cluster_protocol)
 
 if(TARGET troupe_network)

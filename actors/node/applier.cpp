@@ -26,7 +26,7 @@ applier::applier(caf::actor_config& config, handles_ptr<node_handles> handles,
                  std::unique_ptr<node_state> state, settings own, host services)
     : actor_base(config, actor_kind::applier, std::move(handles), std::move(services)),
       state_(std::move(state)), settings_(std::move(own)),
-      progress_(*state_, with_verifier(settings_.snapshots)) {}
+      progress_(*state_, with_verifier(settings_.snapshots)), replay_(std::move(settings_.replay)) {}
 
 applier::behavior_type applier::make_behavior() {
   const std::tuple handlers{
@@ -43,6 +43,7 @@ applier::behavior_type applier::make_behavior() {
       },
       [this](const snapshot_written& response) { on_snapshot_written(response); },
       [this](progress_tick tick) { on_progress_tick(tick.room); },
+      [this](snapshot_wanted request) { wanted_snapshot_ = request.index; },
       [this](const applier_tick& tick) { timers_.on_fired(tick.deadline); },
       [this](const install_snapshot& message) { begin_load(message); },
   };
@@ -68,6 +69,7 @@ void applier::end_turn() {
   if (auto report = reporter_.take_report(); !report.list.empty() || !report.skipped.empty())
     send(actors_->router, std::move(report));
   publish_members();
+  publish_replies(false);
   begin_snapshot_if_due();
   const auto next = scheduler_.pick(ready_work(now()));
   is_turn_pending_ = next.has_value();
@@ -116,7 +118,7 @@ instant applier::take_step(work_kind kind, instant began_at) {
       send(actors_->log_store, progress_.write_part());
     break;
   case work_kind::backup:
-    if (backup_->advance(state_->inner(), progress_) == backup_producer::step::ended)
+    if (backup_->advance(*state_, progress_) == backup_producer::step::ended)
       backup_.reset();
     break;
   case work_kind::hash:
@@ -137,6 +139,8 @@ instant applier::take_step(work_kind kind, instant began_at) {
 
 void applier::on_progress_tick(room_level room) {
   room_ = room;
+  stop_if_doubt_remains();
+  publish_replies(true);
   if (room == room_level::stalled && has_snapshot_failed_) // no further entry would make the next attempt due
     snapshot_retry_at_ = std::min(snapshot_retry_at_, now() + snapshot_retry_interval);
   publish_progress();
@@ -179,6 +183,7 @@ void applier::apply_next_entry() {
     apply_write(*entry, *write);
   else
     apply_control_entry(*entry);
+  replay_.on_entry(entry->index, state_->replies().hashes());
   if (returns_credit)
     send(actors_->raft, commit_credit{});
 }
@@ -210,8 +215,9 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
 }
 
 void applier::apply_control_entry(const raft::entry& entry) {
-  state_->apply_control_entry(entry);
-  has_new_members_ |= !std::holds_alternative<raft::no_op>(entry.payload);
+  if (const auto mismatch = state_->apply_control_entry(entry))
+    stop_for(*mismatch);
+  has_new_members_ |= !std::holds_alternative<raft::no_op>(entry.payload) && !decode_upgrade_entry(entry);
   if (const auto opening = decode_open_session(entry); opening && opening->node == host_.self)
     report_session(opening->session == settings_.session);
 }
@@ -232,6 +238,8 @@ void applier::answer_executed_writes() {
 
 /// A node that has left the cluster has no session, and the supervisor stops it.
 void applier::report_session(bool is_answer) {
+  if (state_->sessions().current(host_.self) == settings_.session)
+    replay_.on_start(state_->replies().hashes());
   if (!state_->members().has_left(host_.self))
     send(actors_->router, current_session{state_->sessions().current(host_.self), is_answer});
 }

@@ -23,6 +23,7 @@ class applier : public actor_base<applier_actor, node_handles> {
     session_id session; ///< of this start
     std::string application;
     snapshot_options snapshots;
+    replay_check replay;
     std::function<void(state_call)> after_call = nullptr; ///< for simulators
   };
 
@@ -68,6 +69,11 @@ class applier : public actor_base<applier_actor, node_handles> {
   void report_session(bool is_answer);
   void publish_members();
 
+  // ---- the hashes of the replies: applier/replies.cpp
+  void publish_replies(bool is_due);
+  void stop_if_doubt_remains();
+  [[noreturn]] void stop_for(index_range mismatch);
+
   // ---- reads
   read_queue* due_reads(instant at);
   void run_next_read(instant at);
@@ -102,7 +108,13 @@ class applier : public actor_base<applier_actor, node_handles> {
   bool has_new_members_ = false; ///< the supervisor has not got them yet
   read_queue reads_, stale_reads_;
 
+  replay_check replay_;
+  replies_changed published_replies_;
+  int idle_ticks_in_doubt_ = 0;
+
   bool load_returns_credit_ = false;
+  bool is_load_from_leader_ = false;
+  log_index wanted_snapshot_;
   room_level room_ = room_level::ample;
   bool has_snapshot_failed_ = false; ///< as the supervisor was last told
   instant snapshot_retry_at_ = never;

@@ -3,6 +3,7 @@
 // it. actors/interfaces.hpp has the parts that they share with a replica. The owner is the `node_runtime`.
 
 #include "actors/interfaces.hpp"
+#include "actors/node/applier/replay_check.hpp"
 #include "actors/node/messages.hpp"
 
 // These ids must end before those of caf_handle.hpp, which begin at 3790.
@@ -14,7 +15,8 @@ TROUPE_MESSAGE_TYPES(troupe_node_actors, 3755, actors::peer_connected, actors::p
                      actors::admin_calls, actors::admin_executed, actors::admin_failed,
                      actors::from_supervisor, actors::members_changed, actors::snapshot_outcome,
                      actors::connections_changed, actors::join_request, actors::node_removed,
-                     actors::settle_time, actors::begin_shutdown, actors::health_tick, state_hash)
+                     actors::settle_time, actors::begin_shutdown, actors::health_tick, state_hash,
+                     actors::propose_upgrade, actors::snapshot_wanted, actors::replies_changed)
 
 namespace troupe::actors {
 
@@ -54,6 +56,8 @@ using node_router_actor =
                  node_conditions,
                  // From the supervisor of a leader. No answer; success shows as `members_changed`.
                  admit_member,
+                 // From the supervisor of a leader. No answer; success shows in the members' reports.
+                 propose_upgrade,
                  // From the router's own timer.
                  router_tick>>;
 
@@ -68,6 +72,8 @@ using applier_actor =
                  install_snapshot,
                  // From the router. The callers are answered, and the router gets `reads_finished`.
                  local_reads,
+                 // From the supervisor. Success shows in `log_room`, and a failure as `snapshot_outcome`.
+                 snapshot_wanted,
                  // From the applier itself.
                  next_turn,
                  // From the applier's own timer.
@@ -95,6 +101,8 @@ using supervisor_actor =
                  members_changed,
                  // From the applier. No answer.
                  snapshot_outcome,
+                 // From the applier, at once after a mark or a record. Sent on in a `member_report`.
+                 replies_changed,
                  // From the transport. No answer.
                  connections_changed,
                  // From the transport. Answered by `join_response`.
@@ -123,6 +131,8 @@ struct node_handles : consensus_handles {
   applier_actor applier;
   supervisor_actor supervisor;
   mutable applier_gauge gauge;
+  /// What to store at a stop. The applier writes it, and the owner reads it once that no longer runs.
+  mutable std::optional<reply_checkpoint> checkpoint;
 };
 
 } // namespace troupe::actors

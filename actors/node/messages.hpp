@@ -4,6 +4,7 @@
 
 #include "actors/messages.hpp"
 #include "actors/node/applier/node_members.hpp"
+#include "actors/node/applier/reply_ledger.hpp"
 #include "actors/node/network/connection_table.hpp"
 #include "actors/node/submission.hpp"
 #include "protocol/raft/step.hpp"
@@ -68,12 +69,18 @@ struct node_conditions {
   bool is_time_settled = false; ///< the log time will not jump any more
   bool can_commit = true;       ///< a majority has room on its disks, and no commit is overdue
   bool is_disk_full = false;
+  bool is_replay_compared = false;        ///< until then, only stale reads may begin
   std::string conflict = {};              ///< why no request may begin; see `admission::describe_conflict`
   std::vector<replica_id> reachable = {}; ///< see `admission::reachable_members`
   std::vector<replica_id> voters =
       {};                 ///< those that have reported within a second, and this node if it votes
   std::size_t quorum = 1; ///< how many of those make a majority together with the silent ones
   TROUPE_FIELDS("node_conditions", is_time_settled, can_commit, is_disk_full);
+};
+
+struct propose_upgrade {
+  upgrade_entry entry;
+  TROUPE_FIELDS("propose_upgrade", entry);
 };
 
 struct origin_progress {
@@ -169,9 +176,15 @@ struct progress_tick {
   TROUPE_FIELDS("progress_tick");
 };
 
+/// Take a snapshot that reaches at least to this index.
+struct snapshot_wanted {
+  log_index index;
+  TROUPE_FIELDS("snapshot_wanted", index);
+};
+
 // ---- to the supervisor
 
-/// Calls of `remove_member`, `compare_states` and `transfer_leadership`.
+/// Calls of `remove_member`, `compare_states`, `transfer_leadership` and `snapshot`.
 struct admin_calls {
   std::vector<submission> list;
   TROUPE_FIELDS("admin_calls");
@@ -202,6 +215,15 @@ struct members_changed {
   node_members table;
   term_number term; ///< of that entry
   TROUPE_FIELDS("members_changed", table);
+};
+
+/// The hashes of the replies and the cluster's version, as of the last entry that the applier has applied.
+struct replies_changed {
+  reply_report report = {};
+  std::uint32_t version = 0;
+  std::optional<index_range> disagreement = {}; ///< see `reply_ledger`
+  bool operator==(const replies_changed&) const = default;
+  TROUPE_FIELDS("replies_changed", report, version, disagreement);
 };
 
 /// A snapshot has failed, or one has succeeded after that.

@@ -66,6 +66,8 @@ std::future<reply> node::with_state(state_function function, freshness wanted) {
 
 std::future<reply> node::backup(const std::filesystem::path& file) { return process_->backup(file); }
 
+std::future<reply> node::snapshot() { return process_->submit(actors::submission{.is_snapshot = true}); }
+
 void node::save_trace(const std::filesystem::path& file) { process_->save_trace(file); }
 
 bool node::wait_until_ready(std::chrono::milliseconds timeout) const {
@@ -99,7 +101,7 @@ loaded_state load_backup(const std::filesystem::path& file, std::string_view app
 
 void restore(const node_options& options, loaded_state state) {
   const auto checked = actors::check_options(options);
-  state = actors::check_restorable(std::move(state));
+  state = actors::check_restorable(std::move(state), options.version);
   disk::create_private_directories(options.data);
   disk::posix_file_system files(options.data.string(), disk::posix_file_system::access::exclusive);
   actors::write_restored_directory(files, checked.identity, never_null(options.make_state), std::move(state));

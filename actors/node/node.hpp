@@ -38,8 +38,8 @@ struct member_addresses : std::map<std::string, std::string> {
 /// The configuration of a `node`. The first five fields are required. A name consists of 1 to 64 letters,
 /// digits, dots, hyphens and underscores. A duration is at most a day.
 struct node_options {
-  /// The name of your program. A node refuses the peers and the directories of any other. It is not a
-  /// version: it must stay the same when you upgrade.
+  /// The name of your program. A node refuses the peers and the directories of any other. It must stay the
+  /// same when you upgrade.
   std::string application;
   /// Creates the state machine in its initial state, as for `test_cluster` and `run_chaos`. It is called more
   /// than once, and on several threads. `actors::make_key_value_store` gives a map of strings.
@@ -53,6 +53,10 @@ struct node_options {
   member_addresses initial_cluster;
   /// The directory for the log and the snapshots. It is created if necessary, and belongs to this node alone.
   std::filesystem::path data;
+  /// The version of your program, from 1. Raise it when `apply` or the snapshot's format changes. The
+  /// cluster's version follows once all members run it, and `apply` gets that in `context.version`. From then
+  /// on, a node with a lower version stops. A new cluster begins at the lowest version of its founders.
+  std::uint32_t version = 1;
 
   /// A directory with `ca.pem`, and with `NAME.pem` and `NAME.key` for this node. The common name in that
   /// certificate must be the node's name. Without `NAME.pem`, the node takes cert-manager's `ca.crt`,
@@ -99,8 +103,9 @@ struct node_options {
 ///
 /// A node is a guest in your process: it installs no signal handler, prints nothing, and never ends the
 /// process. If the disk fails, or the state machine throws in `apply`, `save` or while it loads its state,
-/// the node stops, and `status` says why. If the process runs out of file descriptors, the node waits until
-/// it has some again.
+/// the node stops, and `status` says why. It also stops if `apply` returns other replies than a majority's,
+/// or than before a restart. If the process runs out of file descriptors, the node waits until it has some
+/// again.
 ///
 /// Your code runs on these threads. Those of the node block all signals but faults.
 ///
@@ -113,10 +118,18 @@ struct node_options {
 /// Callbacks may call any function of the node. An exception from one is logged, and has no other effect.
 /// Your code must not end or cancel a thread of the node.
 ///
-/// The program may return from `main`, or call `exit` once on any thread, while a node runs. Troupe destroys
-/// nothing that the node needs, but your own global objects must outlive a node that uses them. So that TLS
-/// keeps working, linking the node turns off OpenSSL's cleanup at exit (`OPENSSL_INIT_NO_ATEXIT`). Do not
-/// call `OPENSSL_cleanup` while a node exists.
+/// A child process inherits the signal mask of a callback, so give it an empty one
+/// (`POSIX_SPAWN_SETSIGMASK`). It inherits none of the node's descriptors across `exec`. A child that only
+/// forks must not use the node, and keeps the port and the directory in use until it ends.
+///
+/// The best way to end is to destroy the node. The program may also return from `main`, or call `exit` once
+/// on any thread, while a node runs. In a signal handler, call `_exit`, which is as safe as a crash. Troupe
+/// destroys nothing that the node needs, but your own global objects must outlive a node that uses them:
+/// define a global node after them, in the same file.
+///
+/// So that TLS keeps working, linking the node turns off OpenSSL's cleanup at exit
+/// (`OPENSSL_INIT_NO_ATEXIT`). If a shared library has initialized OpenSSL earlier, as when your node is in a
+/// plugin, destroy the node before `exit`. Do not call `OPENSSL_cleanup` while a node exists.
 class node {
  public:
   /// Opens the directory and the port, and starts. Does not wait for the other members.
@@ -184,6 +197,12 @@ class node {
   /// the path exists, the disk is full, no quorum has answered within `timeout`, or another backup is in
   /// progress. If the process is killed, `FILE.unfinished-*` remains.
   std::future<reply> backup(const std::filesystem::path& file);
+  /// Replaces this node's log with a snapshot, up to the last entry that it knows to be committed. Does not
+  /// block, and needs no leader. This node never executes those entries again.
+  ///
+  /// The outcome is `ok` once that is on the disk. It is `no_effect` if the snapshot does not fit, or if the
+  /// state machine cannot load it. After `timeout` it is `unknown`, and the node goes on with the snapshot.
+  std::future<reply> snapshot();
   /// Writes the trace buffer to a new file, for `troupe-trace`. Blocks until that is written. It works after
   /// the node has stopped, too.
   /// @throws std::runtime_error if `trace_buffer_bytes` is 0, the node has not joined a cluster yet, or the
@@ -209,7 +228,8 @@ class node {
 /// majority is lost.
 ///
 /// It loads the snapshot and executes the whole log. The result can therefore include writes that were never
-/// acknowledged. It lacks acknowledged ones that this node had not got.
+/// acknowledged. It lacks acknowledged ones that this node had not got. If the replies differ from the
+/// acknowledged ones, it loads all the same, and sets `problem`.
 /// @throws std::runtime_error if the directory is in use, damaged, or not that of this application, and
 ///   whatever the state machine throws
 loaded_state load_directory(const std::filesystem::path& data, std::string_view application,
@@ -228,7 +248,8 @@ loaded_state load_backup(const std::filesystem::path& file, std::string_view app
 /// in the new one. The index and the term continue from those of `state`, and the time does not go back. If
 /// the call fails or is interrupted, it leaves the directory empty, or such that no node starts on it. Repeat
 /// it before you start any member, because members with empty directories found a cluster without the data.
-/// @throws std::invalid_argument if an option is invalid, or if `make_state` cannot load the state
+/// @throws std::invalid_argument if an option is invalid, if `version` is below the state's, or if
+/// `make_state` cannot load the state
 /// @throws std::runtime_error if the directory is not empty, or cannot be written
 void restore(const node_options& options, loaded_state state);
 

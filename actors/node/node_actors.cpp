@@ -29,7 +29,10 @@ raft_setup make_raft_setup(node_actors_setup& setup) {
 
 node_actors::node_actors(node_actors_setup& setup, std::shared_ptr<node_handles> handles)
     : actor_group(setup.raft_thread, handles, make_raft_setup(setup), setup.disk,
-                  stop_all_on_fatal(setup.host, handles)),
+                  stop_all_on_fatal(setup.host, handles), nullptr,
+                  [&setup](raft::stored_state& log) {
+                    setup.replay = replay_check(log, setup.directory.last_stop());
+                  }),
       handles_(std::move(handles)) {
   const auto session = setup.node.session;
   handles_->network = spawn<node_network>(setup.raft_thread, actor_kind::network, handles_,
@@ -37,10 +40,12 @@ node_actors::node_actors(node_actors_setup& setup, std::shared_ptr<node_handles>
   handles_->router =
       spawn<node_router>(setup.raft_thread, actor_kind::router, handles_,
                          node_router::settings{session, startup(), setup.has_room_for_replies}, setup.host);
-  handles_->applier = spawn<applier>(
-      setup.applier_thread, actor_kind::applier, handles_, std::move(setup.state),
-      applier::settings{session, setup.node.identity.application, setup.snapshots, setup.after_call},
-      setup.host);
+  handles_->applier =
+      spawn<applier>(setup.applier_thread, actor_kind::applier, handles_, std::move(setup.state),
+                     applier::settings{session, setup.node.identity.application, setup.snapshots,
+                                       std::move(setup.replay), setup.after_call},
+                     setup.host);
+  setup.node.stored_snapshot = startup().snapshot_index;
   handles_->supervisor = spawn<supervisor>(setup.raft_thread, actor_kind::supervisor, handles_,
                                            std::move(setup.node), std::ref(setup.directory),
                                            std::ref(setup.application), setup.max_call_time, setup.host);

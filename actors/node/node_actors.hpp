@@ -25,6 +25,7 @@ struct node_actors_setup {
   step_observer after_step;
   std::function<void(state_call)> after_call;
   node_network::send_observer on_sending;
+  replay_check replay = {}; ///< filled in when the log is loaded
 };
 
 /// The six actors of a node. If one ends before `stop`, `host.fatal` is called, and the owner must call

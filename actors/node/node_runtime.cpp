@@ -23,7 +23,8 @@ raft::options node_raft_options(std::chrono::milliseconds election, std::chrono:
 
 node_runtime::node_runtime(node_runtime_setup setup, disk::file_system& files, node_host& environment)
     : setup_(std::move(setup)), host_(environment),
-      initial_state_(std::make_unique<node_state>(setup_.make_state)), founding_(files, setup_.identity),
+      initial_state_(std::make_unique<node_state>(setup_.make_state, setup_.identity.version)),
+      founding_(files, setup_.identity),
       peers_(setup_.identity, founding_.directory(), setup_.session, environment, *this) {
   setup_.host.describe_exception = [identity = setup_.identity](const std::exception& error) {
     return describe_node_error(error, identity);
@@ -55,6 +56,11 @@ void node_runtime::stop(const std::string& reason) {
     request.caller->answer({outcome::no_effect, text});
   for (const auto& [waiting, is_read] : std::exchange(calls_, {}))
     waiting->answer({is_read ? outcome::no_effect : outcome::unknown, text});
+}
+
+void node_runtime::store_checkpoint() {
+  if (actors_ && actors_->handles().checkpoint)
+    founding_.store_last_stop(*actors_->handles().checkpoint);
 }
 
 void node_runtime::begin_shutdown() {
@@ -98,12 +104,13 @@ void node_runtime::submit(std::vector<submission> requests) {
       request.id = make_request_id(self_, setup_.session, request.ticket);
     if (auto* const removal = request.admin ? std::get_if<remove_member>(&*request.admin) : nullptr)
       removal->last_id = peers_.members().last_id();
-    if (request.admin || request.transferee) {
+    if (request.admin || request.transferee || request.is_snapshot) {
       calls.list.push_back(request);
       request.caller = nullptr;
     }
   }
-  std::erase_if(requests, [](const submission& request) { return request.transferee.has_value(); });
+  std::erase_if(requests,
+                [](const submission& request) { return request.transferee || request.is_snapshot; });
   if (!calls.list.empty())
     tell(actors_->handles().supervisor, std::move(calls));
   if (!requests.empty())
@@ -163,9 +170,9 @@ void node_runtime::on_bootstrap_request(const endpoint& from, const cluster::boo
 void node_runtime::on_bootstrap_reply(const endpoint& from, frames::bootstrap_reply reply) {
   if (!is_founding())
     return;
-  founding_.on_reply(from, std::move(reply));
-  peers_.set_peers(founding_.contacts());
   try {
+    founding_.on_reply(from, std::move(reply));
+    peers_.set_peers(founding_.contacts());
     advance_founding();
   } catch (const std::exception& error) {
     has_failed_ = true;
@@ -229,8 +236,8 @@ void node_runtime::start_actors() {
   setup_.host.recorder = host_.open_trace(identity);
   setup_.host.self = self_ = identity.self;
   initial_state_->set_founders(founding_.outcome().founders);
-  const node_view view{setup_.identity, self_, setup_.session, founding_.is_restored(),
-                       initial_state_->members()};
+  node_view view{setup_.identity, self_, setup_.session, founding_.is_restored(), initial_state_->members()};
+  view.replies.version = initial_state_->version();
   host_.on_members(view.members);
   const admission reach(view.identity, view.members, view.connections);
   const host silent;

@@ -67,6 +67,11 @@ class node_runtime final : connection_listener {
   /// running until they have.
   void stop(const std::string& reason);
 
+  /// Stores how far the state machine has got, and the hashes of its replies, for the next start to check.
+  /// Call at a clean stop, when the actors no longer run.
+  /// @throws disk::disk_error
+  void store_checkpoint();
+
   /// Gives a request its ticket, its id and its deadline. From then on, its caller is sure to get an answer.
   /// The id changes if this node has none yet.
   void accept(submission& request);

@@ -6,8 +6,37 @@
 #include <fmt/format.h>
 
 #include <optional>
+#include <stdexcept>
 
 namespace troupe::actors {
+
+/// The beginnings of two reasons why a node stops, and of a problem that stops none.
+inline constexpr std::string_view replies_differ = "this node's replies differ from the acknowledged ones";
+inline constexpr std::string_view program_is_older = "this program is older than its cluster";
+inline constexpr std::string_view no_majority_agrees = "no majority of the members has had the same replies";
+
+/// Says which entries are meant.
+inline std::string in_entries(std::string_view problem, log_index after, log_index last) {
+  return fmt::format("{}, between the indexes {} and {} of the log", problem, after.value + 1, last.value);
+}
+
+inline std::runtime_error differing_replies_error(log_index after, log_index last) {
+  return std::runtime_error(
+      in_entries(replies_differ, after, last) +
+      ". If apply has changed, start the previous program, which finds all its data. Then raise "
+      "node_options.version in the new one, and keep the old behaviour while context.version is lower. "
+      "Otherwise apply is not deterministic, as when it reads a clock. If only this node is wrong, start it "
+      "with "
+      "an empty directory. If no node can replay its log, stop all, and pass the result of load_directory to "
+      "restore");
+}
+
+inline std::runtime_error older_program_error(std::uint32_t program, std::uint32_t cluster) {
+  return std::runtime_error(fmt::format(
+      "{0}: node_options.version is {1}, but the cluster has version {2}. Start a program of version "
+      "{2} or later on the same directory",
+      program_is_older, program, cluster));
+}
 
 /// Appends a problem to those of a status, unless it is empty.
 inline void add_problem(std::string& problems, std::string_view problem) {

@@ -53,6 +53,10 @@ node_router::behavior_type node_router::make_behavior() {
         proposals_.push_back({no_replica, {}});
         send(actors_->raft, raft::propose{{encode_admit_member(join)}});
       },
+      [this](const propose_upgrade& proposed) { // likewise, the supervisor repeats it
+        proposals_.push_back({no_replica, {}});
+        send(actors_->raft, raft::propose{{encode_upgrade_entry(proposed.entry)}});
+      },
       // A node has no lease, parks nothing, redirects nobody, and gets its read indexes in `read_indexes`.
       [](lease_expired) {},
       [](backpressure_released) {},
@@ -115,7 +119,8 @@ void node_router::after_message() {
                 "directory, or the members were restarted with older copies of theirs");
     return quit();
   }
-  const bool may_begin = conditions_.conflict.empty() && settings_.has_room_for_replies();
+  const bool may_begin =
+      conditions_.is_replay_compared && conditions_.conflict.empty() && settings_.has_room_for_replies();
   poll_writes(may_begin);
   poll_reads(reads_, may_begin);
   poll_reads(stale_reads_, true);

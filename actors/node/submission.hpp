@@ -71,6 +71,7 @@ struct submission {
   std::optional<admin_operation> admin = {};
   state_task_ptr task = {};                   ///< it counts as a read
   std::optional<std::string> transferee = {}; ///< the argument of `transfer_leadership`
+  bool is_snapshot = false;
 
   caller_ptr caller = {};
   instant submitted_at = {}; ///< on the node's clock. It must not be before that of an earlier submission

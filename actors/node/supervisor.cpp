@@ -27,6 +27,7 @@ supervisor::behavior_type supervisor::make_behavior() {
       [this](health_tick) { on_health_tick(); },
       [this](log_room report) {
         node_.room = report.level;
+        node_.stored_snapshot = std::max(node_.stored_snapshot, report.snapshot);
         stalled_ticks_ = report.level == room_level::stalled ? stalled_ticks_ + 1 : 0;
       },
       [this](const log_progress& progress) { on_log_progress(progress); },
@@ -38,11 +39,12 @@ supervisor::behavior_type supervisor::make_behavior() {
       },
       [this](peer_connected connection) { on_connected(connection.peer); },
       [this](members_changed& change) { on_members(change); },
+      [this](const replies_changed& change) { on_replies(change); },
       [this](const join_request& join) { on_join_request(join); },
       [this](node_removed) { on_removed(); },
       [this](const admin_calls& calls) {
         for (const auto& call : calls.list)
-          call.admin ? admin_requests_.add(call) : transfers_.add(call);
+          on_admin_call(call);
       },
       [this](admin_executed& done) { admin_requests_.on_result(done.ticket, std::move(done.result)); },
       [this](admin_failed& failure) {
@@ -53,6 +55,8 @@ supervisor::behavior_type supervisor::make_behavior() {
           send_to(last_hash_.emplace(*origin, hash).first, hash);
       },
       [this](snapshot_outcome& outcome) {
+        if (!outcome.problem.empty())
+          snapshots_.on_failure(outcome.problem);
         node_.last_snapshot = std::move(outcome);
         if (auto& problem = node_.last_snapshot.problem; problem.empty())
           host_.log(log_level::info, "a snapshot has succeeded again");
@@ -83,6 +87,7 @@ void supervisor::on_message(replica_id from, const supervisor_message& message) 
       [&](const member_report& report) {
         node_.health.reports[from] = report;
         health_.on_report(from, report, std::ranges::count(log_.voters, from) > 0, now());
+        propose_upgrades();
       },
       [&](const cluster::clock_request& request) { send_to(from, clock_.respond(request, now())); },
       [&](const cluster::clock_response& response) {
@@ -109,6 +114,7 @@ void supervisor::on_role_changed(const raft::soft_state& raft) {
     host_.log(log_level::info, "the leader is " + node_.name_of(raft.leader));
   committed_at_ = now();
   is_time_wanted_ = false;
+  upgrades_ = {};
   clock_.on_leader(raft.leader, now());
   if (node_.leads() && !clock_.is_synchronized()) // the writes would wait for the next poll
     send_to(no_replica, clock_.request(now()));
@@ -191,13 +197,17 @@ void supervisor::on_log_progress(const log_progress& progress) {
   if (fitness != fitness_)
     send(actors_->raft, raft::leader_fitness(fitness_ = std::move(fitness)));
   report.is_full = node_.room >= room_level::exhausted;
-  send_to(no_replica, report);
+  send_to(no_replica, with_upgrade_state(report));
   node_.health = std::move(health);
   node_.health.snapshot = {actors_->gauge.snapshot.load(std::memory_order_relaxed)};
   if (const auto request = clock_.poll(progress.last_timestamp, now()))
     send_to(no_replica, *request);
   publish_conditions();
+  propose_upgrades();
   publish_status();
+  if (snapshots_.on_commit(progress.commit))
+    send(actors_->applier, snapshot_wanted{progress.commit});
+  snapshots_.poll(std::min(node_.stored_snapshot, node_.health.snapshot), now());
 }
 
 /// Raft gets the clock first, so the writes that the router then releases have the settled time.
@@ -222,10 +232,60 @@ void supervisor::publish_conditions() {
   }
   const auto silent = log_.voters.size() - conditions.voters.size();
   conditions.can_commit = with_room >= conditions.quorum && now() < committed_at_ + health_monitor::max_delay;
+  can_commit_ = conditions.can_commit;
+  conditions.is_replay_compared = is_replay_compared();
+  if (conditions.conflict.empty() && !conditions.is_replay_compared && node_.has_started() &&
+      node_.raft.leader != no_replica)
+    conditions.conflict = replay_is_not_compared;
   conditions.quorum -= std::min(conditions.quorum, silent);
   if (const auto origin = clock_.take_origin(now()))
     send(actors_->raft, set_log_clock{origin->count()});
   send(actors_->router, std::move(conditions));
+}
+
+// ---- upgrades
+
+/// A new version is proposed before the writes that have waited for the comparison.
+void supervisor::on_replies(const replies_changed& change) {
+  const auto before = std::exchange(node_.replies, change);
+  if (change.version != before.version && before.report.replay_end) // a replay is no news
+    host_.log(log_level::info, fmt::format("the cluster's version has risen to {}", change.version));
+  propose_upgrades();
+  if (change.report.hashes.mark != before.report.hashes.mark ||
+      change.report.replay_end != before.report.replay_end ||
+      change.report.is_compared() != before.report.is_compared() || change.version != before.version)
+    send(actors_->raft, progress_request{false}); // leads to a report, the conditions and the status
+}
+
+member_report supervisor::with_upgrade_state(member_report report) const {
+  report.program_version = node_.identity.version;
+  report.cluster_version = node_.replies.version;
+  report.replies = node_.replies.report;
+  return report;
+}
+
+member_reports supervisor::recent_reports() const {
+  member_reports reports{{node_.self, with_upgrade_state({node_.health.applied, log_.stored})}};
+  for (const auto& [id, report] : node_.health.reports)
+    if (const auto* const member = node_.members.find_any(id); !member || admission_.is_responsive(*member))
+      reports.emplace(id, report);
+  return reports;
+}
+
+/// While nothing can commit, as with full disks, no record can either. The writes have then ended, so the
+/// reports can be compared directly.
+bool supervisor::is_replay_compared() const {
+  const auto& own = node_.replies.report;
+  return own.is_compared() ||
+         (!can_commit_ && !own.abstains && members_term_ == node_.raft.term &&
+          node_.health.applied >= log_.commit && has_majority(own.hashes, recent_reports(), log_.voters));
+}
+
+void supervisor::propose_upgrades() {
+  if (!node_.leads() || !can_commit_)
+    return;
+  if (const auto entry = upgrades_.poll(recent_reports(), node_.members, log_, now()))
+    send(actors_->router, propose_upgrade{*entry});
 }
 
 // ---- members
@@ -256,6 +316,7 @@ void supervisor::publish_desired_members() {
 void supervisor::on_join_request(const join_request& join) {
   auto [reply, proposal] =
       admission_.decide(join.from, join.request, directory_.outcome(), node_.raft.leader);
+  reply.cluster_version = node_.replies.version;
   send(actors_->network, join_response{join.from, std::move(reply)});
   if (proposal)
     send(actors_->router, std::move(*proposal));
@@ -268,6 +329,15 @@ void supervisor::on_removed() {
                           "initial_cluster that lists the current members",
                           node_has_left));
   quit();
+}
+
+void supervisor::on_admin_call(const submission& call) {
+  if (call.admin)
+    return admin_requests_.add(call);
+  if (call.transferee)
+    return transfers_.add(call);
+  snapshots_.add(call);
+  send(actors_->raft, progress_request{false}); // for the commit index
 }
 
 void supervisor::poll_admin_requests() { admin_requests_.poll(now(), node_.members, node_.identity.name); }

@@ -2,8 +2,10 @@
 #include "actors/node/interfaces.hpp"
 #include "actors/node/supervisor/admin_requests.hpp"
 #include "actors/node/supervisor/log_clock.hpp"
+#include "actors/node/supervisor/snapshot_requests.hpp"
 #include "actors/node/supervisor/status_keeper.hpp"
 #include "actors/node/supervisor/transfer_requests.hpp"
+#include "actors/node/supervisor/upgrade_planner.hpp"
 #include "actors/runtime/actor_base.hpp"
 
 namespace troupe::actors {
@@ -45,11 +47,19 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   log_room_request room_to_keep() const;
   void publish_conditions();
 
+  // ---- upgrades
+  void on_replies(const replies_changed& change);
+  member_report with_upgrade_state(member_report report) const;
+  member_reports recent_reports() const;
+  bool is_replay_compared() const;
+  void propose_upgrades();
+
   // ---- members
   void on_members(members_changed& change);
   void publish_desired_members();
   void on_join_request(const join_request& join);
   void on_removed();
+  void on_admin_call(const submission& call);
   void poll_admin_requests();
 
   // ---- leadership transfers
@@ -70,6 +80,7 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   raft::leader_fitness fitness_; ///< as Raft has it
   log_clock clock_{host_, log_.voters};
   bool is_time_wanted_ = false;
+  bool can_commit_ = true; ///< see `node_conditions`
   bool is_shutting_down_ = false;
   std::uint64_t ticks_ = 0;
   instant tick_due_at_ = never;
@@ -80,6 +91,8 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   term_number members_term_; ///< of the last entry in `node_.members`
   admin_requests admin_requests_;
   transfer_requests transfers_;
+  snapshot_requests snapshots_;
+  upgrade_planner upgrades_;
   std::optional<std::pair<replica_id, state_hash>> last_hash_; ///< sent again on a new connection
 };
 

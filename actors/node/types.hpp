@@ -32,7 +32,7 @@ struct reply {
 enum class node_phase {
   founding, ///< its directory is empty, and it waits for all other members
   joining,  ///< its directory is empty, and it has found a cluster, which has not admitted it yet
-  waiting,  ///< it reaches no leader, or has not caught up since its start. Requests wait for that
+  waiting,  ///< it reaches no leader, or has not replayed and checked its log. Requests wait for that
   ready,    ///< it knows the leader, and passes requests on to it
   stopped   ///< it has failed or was removed, and refuses all requests. It still holds its directory
 };
@@ -60,6 +60,7 @@ struct member_status {
   /// Whether this node has working connections with the member, and has heard from it within two seconds.
   bool is_reachable = false;
   std::uint64_t applied_index = 0; ///< as the member has last reported it to this node; 0 if it has not
+  std::uint32_t version = 0;       ///< its `node_options::version`, likewise
   bool operator==(const member_status&) const = default;
 };
 
@@ -77,6 +78,8 @@ struct node_status {
   std::uint64_t commit_index = 0;
   std::uint64_t applied_index = 0;
   std::uint64_t snapshot_index = 0;
+  /// The cluster's version, as of the last entry that this node has applied. 0 until it belongs to a cluster.
+  std::uint32_t version = 0;
   bool operator==(const node_status&) const = default;
 };
 
@@ -109,7 +112,10 @@ struct loaded_state {
   /// complete, and among those the one with the highest index.
   std::uint64_t term = 0;
   std::uint64_t index = 0;
-  wall_time time{}; ///< the `context.time` of that entry
+  wall_time time{};          ///< the `context.time` of that entry
+  std::uint32_t version = 1; ///< likewise `context.version`
+  /// From `load_directory`: where the replies differ from the acknowledged ones. Empty if they do not.
+  std::string problem{};
 };
 
 } // namespace troupe

@@ -19,6 +19,13 @@ member_printer pack_request(packer& out, const raft::entry_data& data) {
     encoding::serializer<admit_member>::write(out, *join);
     return printer<admit_member>::print_members;
   }
+  if (const auto upgrade = decode_upgrade_entry(data))
+    return std::visit(
+        [&out]<class Entry>(const Entry& content) -> member_printer {
+          encoding::serializer<Entry>::write(out, content);
+          return printer<Entry>::print_members;
+        },
+        *upgrade);
   return nullptr;
 }
 

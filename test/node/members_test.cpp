@@ -44,7 +44,7 @@ TEST_CASE_FIXTURE(members_fixture, "node: one grows to three, and then shrinks t
   CHECK(nodes[0]->compare_states().get().problem.starts_with("the node has stopped"));
   CHECK(nodes[2]->remove_member("b").get().outcome == outcome::ok);
   CHECK(actors::without_indexes(nodes[2]->status()).members ==
-        std::map<std::string, member_status>{{"c", {address_of(2), node_role::voter, true}}});
+        std::map<std::string, member_status>{{"c", {address_of(2), node_role::voter, true, 0, 1}}});
   CHECK(execute(2, {"GET", "k"}) == "v");
 }
 

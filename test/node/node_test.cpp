@@ -87,9 +87,15 @@ TEST_CASE_FIXTURE(node_fixture, "node: one node alone is a cluster, and keeps it
     CHECK(alone.submit({"GET", "k"}).get().value == expected);
     CHECK(alone.wait_until_ready());
     const auto status = actors::without_indexes(alone.status());
-    CHECK(status ==
-          node_status{
-              node_phase::ready, "a", {{"a", {address_of(0), node_role::voter, true}}}, "", status.term});
+    CHECK(status == node_status{node_phase::ready,
+                                "a",
+                                {{"a", {address_of(0), node_role::voter, true, 0, 1}}},
+                                "",
+                                status.term,
+                                0,
+                                0,
+                                0,
+                                1});
   }
 }
 

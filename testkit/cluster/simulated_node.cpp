@@ -66,6 +66,12 @@ std::uint64_t node_cluster::simulated_node::checksum() const {
   return troupe::checksum(cluster_.state(host_.id));
 }
 
+void node_cluster::simulated_node::on_shut_down() try {
+  runtime_.store_checkpoint();
+} catch (const disk::disk_error& error) { // it loses no data
+  make_host().log(actors::log_level::warning, error.what());
+}
+
 // ---- input
 
 void node_cluster::simulated_node::input(std::function<void()> action) {

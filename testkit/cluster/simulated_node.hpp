@@ -19,6 +19,7 @@ class node_cluster::simulated_node final : public node_process, actors::node_hos
   std::uint64_t checksum() const override;
   void read_queued_input() override;
   void on_idle() override {}
+  void on_shut_down() override;
 
   /// Submits a tracked request, and returns its MID.
   std::string submit(request_number number);

@@ -35,6 +35,8 @@ class node_process {
   virtual void read_queued_input() = 0;
   /// Called whenever no actor of the cluster is runnable.
   virtual void on_idle() = 0;
+  /// Called at a clean stop, after the log has been closed.
+  virtual void on_shut_down() {}
 };
 
 /// What survives a crash, and its injected faults.

@@ -10,7 +10,7 @@ namespace troupe::actors {
 namespace {
 
 constexpr std::string_view backup_signature = "troupe-node-backup ";
-constexpr std::string_view backup_version = "1\n";
+constexpr std::string_view backup_format = "2\n", format_without_version = "1\n";
 constexpr std::size_t part_bytes = default_snapshot_chunk_bytes;
 /// A view is lost when the leader sends a snapshot, or when the state machine gives it up.
 constexpr int max_backup_attempts = 3;
@@ -37,21 +37,22 @@ std::optional<std::uint64_t> verify_checksum(const disk::file& file) {
 
 } // namespace
 
-std::string backup_producer::take_view(state_machine& state, const replicated_state& progress) {
+std::string backup_producer::take_view(const node_state& state, const replicated_state& progress) {
   if (attempts_++ > 0)
     sink_->restart();
-  view_ = state.take_snapshot();
+  view_ = state.inner().take_snapshot();
   index_ = progress.applied();
   hasher_ = {};
-  auto header = std::string(backup_signature).append(backup_version);
+  auto header = std::string(backup_signature).append(backup_format);
   write_text(header, application_);
   write_number(header, progress.applied_term().value);
   write_number(header, index_.value);
   write_number(header, static_cast<std::uint64_t>(progress.applied_time().ms));
+  write_number(header, state.version());
   return header;
 }
 
-backup_producer::step backup_producer::advance(state_machine& state, const replicated_state& progress) {
+backup_producer::step backup_producer::advance(const node_state& state, const replicated_state& progress) {
   if (has_failed())
     return step::ended;
   if (!sink_->has_room())
@@ -95,13 +96,15 @@ loaded_state read_backup(const disk::file& file, const std::string& path, std::s
   snapshot_parser header;
   header.feed(read_part(0), true);
   header.expect(backup_signature);
-  expect(header.accept(backup_version), "was written by a later version of Troupe");
+  const bool has_version = header.accept(backup_format);
+  expect(has_version || header.accept(format_without_version), "was written by a later version of Troupe");
   const std::string owner(header.text());
   loaded_state loaded{nullptr,
                       header.number(),
                       header.number(),
                       {static_cast<std::int64_t>(header.number(max_wall_time.ms))}};
-  expect(!header.stopped(), "has an invalid header");
+  loaded.version = has_version ? static_cast<std::uint32_t>(header.number(UINT32_MAX)) : 1;
+  expect(!header.stopped() && loaded.version > 0, "has an invalid header");
   expect(owner == application,
          fmt::format("belongs to the application {}, not {}", printable(owner), application));
 
@@ -110,7 +113,10 @@ loaded_state read_backup(const disk::file& file, const std::string& path, std::s
   auto error = reader->read(header.take_rest(), *size <= part_bytes);
   for (std::uint64_t offset = part_bytes; offset < *size && !error; offset += part_bytes)
     error = reader->read(read_part(offset), offset + part_bytes >= *size);
-  expect(!error, "the state machine cannot load it: " + error.value_or(""));
+  expect(!error, fmt::format("the state machine cannot load it: {}{}", error.value_or(""),
+                             loaded.version > 1
+                                 ? fmt::format(". It needs a program of version {} or later", loaded.version)
+                                 : ""));
   loaded.state->load_snapshot(*reader);
   return loaded;
 }

@@ -3,6 +3,7 @@
 // reading.
 
 #include "actors/disk/file_system.hpp"
+#include "actors/node/applier/node_state.hpp"
 #include "actors/node/submission.hpp"
 #include "actors/state/replicated_state.hpp"
 
@@ -20,7 +21,7 @@ class backup_producer {
 
   /// Passes the next part to the sink, if that has room. An exception of the state machine fails the backup.
   /// Must not be called again after `ended`.
-  step advance(state_machine& state, const replicated_state& progress);
+  step advance(const node_state& state, const replicated_state& progress);
   /// Whether `advance` would do more than wait.
   bool is_ready() const { return sink_->has_room() || has_failed(); }
   bool has_failed() const { return sink_->has_failed(); }
@@ -29,7 +30,7 @@ class backup_producer {
 
  private:
   /// Returns the header.
-  std::string take_view(state_machine& state, const replicated_state& progress);
+  std::string take_view(const node_state& state, const replicated_state& progress);
 
   std::shared_ptr<backup_sink> sink_;
   std::string application_;

@@ -5,11 +5,15 @@
 //   string   the result of `node_sessions::save`
 //   string   likewise `node_members::save`
 //   number   the log time
+//   number   the cluster's version
+//   string   the `reply_ledger`, in the encoding of protocol/encoding.hpp
 //
-// In version 1 of a node's directory, the same three have labels, and the first and the last may be absent.
+// Before version 4 of a node's directory, it has only the first three. In version 1 those have labels, and
+// the first and the last may be absent.
 
 #include "actors/node/applier/node_state.hpp"
 
+#include "actors/node/problems.hpp"
 #include "protocol/node_entries.hpp"
 #include "protocol/request_entry.hpp"
 #include "protocol/snapshot_format.hpp"
@@ -20,7 +24,8 @@ namespace {
 
 using namespace std::string_view_literals;
 
-constexpr std::string_view signature = "troupe-node 1\n";
+constexpr std::string_view signature = "troupe-node 2\n";
+constexpr std::string_view signature_without_hashes = "troupe-node 1\n";
 /// It ends with the number of clients, which is 0.
 constexpr auto version_1_signature = "troupe-requests 2\nclients \0"sv;
 
@@ -32,6 +37,11 @@ std::string version_1_reply(const admin_result& result) {
   if (const auto* const begun = std::get_if<comparison_begun>(&result))
     return "ok " + std::to_string(begun->index.value);
   return std::get<admin_rejected>(result).reason;
+}
+
+void require_version(std::uint32_t program, std::uint32_t cluster) {
+  if (cluster > program)
+    throw older_program_error(program, cluster);
 }
 
 struct node_state_writer final : snapshot_writer {
@@ -49,21 +59,27 @@ struct node_state_writer final : snapshot_writer {
 class node_state_reader final : public raft::snapshot_reader {
  public:
   /// @param inner_reader  null skips the state machine's part
-  explicit node_state_reader(std::unique_ptr<raft::snapshot_reader> inner_reader)
-      : inner(std::move(inner_reader)) {}
+  explicit node_state_reader(std::unique_ptr<raft::snapshot_reader> inner_reader,
+                             std::uint32_t program_version = UINT32_MAX)
+      : inner(std::move(inner_reader)), program_version_(program_version) {}
 
   std::optional<std::string> read(std::string_view chunk, bool is_last) override {
     if (has_header_)
       return read_inner(chunk, is_last);
     parser_.feed(chunk, is_last);
     has_header_ = parser_.try_parse([this] { read_header(); });
-    return has_header_ ? read_inner(parser_.take_rest(), is_last) : parser_.error();
+    if (!has_header_)
+      return parser_.error();
+    require_version(program_version_, version);
+    return read_inner(parser_.take_rest(), is_last);
   }
   wall_time time() const override { return time_; }
 
   std::unique_ptr<raft::snapshot_reader> inner;
   std::optional<node_sessions> sessions;
   std::optional<node_members> members;
+  reply_ledger replies = reply_ledger::without_hashes();
+  std::uint32_t version = 1;
 
  private:
   std::optional<std::string> read_inner(std::string_view chunk, bool is_last) const {
@@ -72,11 +88,22 @@ class node_state_reader final : public raft::snapshot_reader {
   void read_header() {
     if (parser_.accept(version_1_signature))
       return read_version_1_header();
-    parser_.expect(signature);
+    const bool has_hashes = !parser_.accept(signature_without_hashes);
+    if (has_hashes)
+      parser_.expect(signature);
     const auto saved_sessions = parser_.text();
     const auto saved_members = parser_.text();
     time_ = read_time();
+    if (has_hashes)
+      read_version_and_hashes();
     load_tables(saved_sessions, saved_members);
+  }
+  void read_version_and_hashes() {
+    version = static_cast<std::uint32_t>(parser_.number(UINT32_MAX));
+    encoding::reader in(parser_.text());
+    encoding::serializer<reply_ledger>::read(in, replies);
+    if (version == 0 || !in.is_at_end())
+      parser_.fail("invalid version or hashes");
   }
   void read_version_1_header() {
     const auto saved_sessions = parser_.accept("nodes ") ? parser_.text() : std::string_view();
@@ -96,6 +123,7 @@ class node_state_reader final : public raft::snapshot_reader {
       parser_.fail(sessions ? "invalid members" : "invalid sessions of nodes");
   }
 
+  std::uint32_t program_version_;
   snapshot_parser parser_;
   wall_time time_;
   bool has_header_ = false;
@@ -103,13 +131,24 @@ class node_state_reader final : public raft::snapshot_reader {
 
 } // namespace
 
+/// The founders in a directory from before version 4 have the version 0.
+void node_state::set_founders(const std::vector<cluster::initial_member>& founders) {
+  members_ = node_members(founders);
+  const auto lowest = std::ranges::min(founders, {}, &cluster::initial_member::version).version;
+  version_ = std::max(lowest, 1U);
+  replies_ = lowest == 0 ? reply_ledger::without_hashes() : reply_ledger{};
+}
+
 node_sessions::verdict node_state::apply_write(const node_request& write, const raft::entry& entry) {
   time_ = entry.time;
   const auto verdict = sessions_.admit(*write.sequence);
   if (verdict != node_sessions::verdict::execute)
     return verdict;
-  auto reply = write.admin.value ? apply_admin(*write.admin.value, entry)
-                                 : execute(write.command, {entry.index, entry.term, entry.time, write.id});
+  auto reply = write.admin.value
+                   ? apply_admin(*write.admin.value, entry)
+                   : execute(write.command, {entry.index, entry.term, entry.time, write.id, version_});
+  if (!write.admin.value) // Troupe's own replies may be reworded
+    replies_.on_reply(entry.index, reply);
   sessions_.record(*write.sequence,
                    reply.size() <= max_node_payload_bytes ? std::optional(std::move(reply)) : std::nullopt);
   return verdict;
@@ -133,7 +172,7 @@ admin_result node_state::admin_result_of(const node_sessions::held_reply& held) 
 }
 
 /// A removed node keeps its session for as long as it has to vote.
-void node_state::apply_control_entry(const raft::entry& entry) {
+std::optional<index_range> node_state::apply_control_entry(const raft::entry& entry) {
   time_ = entry.time;
   if (const auto* const configuration = std::get_if<raft::configuration>(&entry.payload)) {
     members_.on_configuration(*configuration);
@@ -146,6 +185,21 @@ void node_state::apply_control_entry(const raft::entry& entry) {
     sessions_.open(*opening);
     members_.on_session(opening->node, sessions_.current(opening->node));
   }
+  const auto upgrade = decode_upgrade_entry(entry);
+  const auto mismatch = upgrade ? apply_upgrade_entry(*upgrade, entry) : std::nullopt;
+  require_version(program_version_, version_); // the founders' version holds from the first entry
+  return mismatch;
+}
+
+std::optional<index_range> node_state::apply_upgrade_entry(const upgrade_entry& upgrade,
+                                                           const raft::entry& entry) {
+  if (const auto* const mark = std::get_if<reply_mark>(&upgrade))
+    replies_.on_mark(*mark, entry.index);
+  if (const auto* const raise = std::get_if<raise_version>(&upgrade);
+      raise && raise->last_id == members_.last_id())
+    version_ = std::max(version_, raise->version);
+  const auto* const record = std::get_if<reply_record>(&upgrade);
+  return record ? replies_.on_record(*record, entry.time) : std::nullopt;
 }
 
 std::unique_ptr<snapshot_writer> node_state::take_snapshot() {
@@ -155,11 +209,15 @@ std::unique_ptr<snapshot_writer> node_state::take_snapshot() {
   write_text(out, sessions_.save());
   write_text(out, members_.save());
   write_number(out, static_cast<std::uint64_t>(time_.ms));
+  write_number(out, version_);
+  std::string ledger;
+  encoding::write(ledger, replies_);
+  write_text(out, ledger);
   return writer;
 }
 
 std::unique_ptr<raft::snapshot_reader> node_state::make_snapshot_reader() const {
-  return std::make_unique<node_state_reader>(make_inner_reader());
+  return std::make_unique<node_state_reader>(make_inner_reader(), program_version_);
 }
 
 std::unique_ptr<raft::snapshot_reader> node_state::make_header_reader() {
@@ -171,6 +229,8 @@ void node_state::load_snapshot(raft::snapshot_reader& source) {
   sessions_ = std::move(parsed.sessions).value();
   members_ = std::move(parsed.members).value();
   time_ = parsed.time();
+  replies_ = parsed.replies;
+  version_ = parsed.version;
   inner().load_snapshot(*parsed.inner);
 }
 

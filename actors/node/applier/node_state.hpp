@@ -1,8 +1,10 @@
 #pragma once
-// The replicated state of a node: the application's state machine, the sessions, and the table of members.
+// The replicated state of a node: the application's state machine, the sessions, the table of members, the
+// hashes of the replies, and the cluster's version.
 
 #include "actors/node/applier/node_members.hpp"
 #include "actors/node/applier/node_sessions.hpp"
+#include "actors/node/applier/reply_ledger.hpp"
 #include "actors/node/types.hpp"
 #include "actors/state/wrapped_state.hpp"
 
@@ -10,12 +12,12 @@ namespace troupe::actors {
 
 class node_state final : public wrapped_state {
  public:
-  explicit node_state(state_machine_factory make_state) : wrapped_state(std::move(make_state)) {}
+  /// @param program_version  an entry or a snapshot of a later version makes it throw `std::runtime_error`
+  explicit node_state(state_machine_factory make_state, std::uint32_t program_version = UINT32_MAX)
+      : wrapped_state(std::move(make_state)), program_version_(program_version) {}
 
   /// Call before the first entry of the log.
-  void set_founders(const std::vector<cluster::initial_member>& founders) {
-    members_ = node_members(founders);
-  }
+  void set_founders(const std::vector<cluster::initial_member>& founders);
   /// Makes this the state of a new cluster, whose only member is `founder`.
   void restore(const cluster::initial_member& founder, loaded_state loaded) {
     set_founders({founder});
@@ -25,14 +27,18 @@ class node_state final : public wrapped_state {
   /// Executes the write in an entry if it is the next of its session. `sessions` then has its reply.
   /// Precondition: it has a sequence.
   node_sessions::verdict apply_write(const node_request& write, const raft::entry& entry);
-  /// Applies an entry that is no request: a session, a join or a configuration.
-  void apply_control_entry(const raft::entry& entry);
+  /// Applies an entry that is no request: a session, a join, a configuration or an `upgrade_entry`. If it is
+  /// a record that differs from this state's hash, returns the entries that it covers.
+  std::optional<index_range> apply_control_entry(const raft::entry& entry);
 
   /// Decodes the reply that `sessions` holds for an administrative operation.
   static admin_result admin_result_of(const node_sessions::held_reply& held);
 
   node_sessions& sessions() { return sessions_; }
   const node_members& members() const { return members_; }
+  const reply_ledger& replies() const { return replies_; }
+  /// The cluster's version.
+  std::uint32_t version() const { return version_; }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
@@ -43,9 +49,13 @@ class node_state final : public wrapped_state {
 
  private:
   std::string apply_admin(const admin_operation& operation, const raft::entry& entry);
+  std::optional<index_range> apply_upgrade_entry(const upgrade_entry& upgrade, const raft::entry& entry);
 
+  std::uint32_t program_version_;
   node_sessions sessions_;
   node_members members_;
+  reply_ledger replies_;
+  std::uint32_t version_ = 1;
 };
 
 } // namespace troupe::actors

@@ -42,6 +42,7 @@ void applier::begin_load(const install_snapshot& message) {
   if (backup_)
     backup_->drop_view();
   hash_.reset();
+  is_load_from_leader_ = message.is_from_leader;
   progress_.begin_load(message);
 }
 
@@ -59,6 +60,7 @@ void applier::on_snapshot_loaded() {
   host_.log(log_level::info, fmt::format("loaded a snapshot up to index {}", progress_.applied().value));
   first_entry_since_ = now();
   has_new_members_ = true;
+  replay_.on_snapshot(progress_.applied(), state_->replies().hashes(), is_load_from_leader_);
   report_snapshot(false, false);
   report_session(true);
   answer_executed_writes();
@@ -78,15 +80,17 @@ snapshot_options applier::with_verifier(snapshot_options options) const {
 }
 
 /// A log that is stalled takes no further entries, which would make a snapshot due. A snapshot that is taken
-/// for a lack of room keeps no entries for lagging followers.
+/// on request or for a lack of room keeps no entries for lagging followers.
 void applier::begin_snapshot_if_due() {
   if (actors_->is_stopping || progress_.is_snapshotting() || progress_.loading() ||
-      progress_.applied() == progress_.last_snapshot().index)
+      progress_.applied() == progress_.last_snapshot().index || !replay_.allows_snapshot(progress_.applied()))
     return;
+  const bool is_wanted =
+      wanted_snapshot_ > progress_.last_snapshot().index && wanted_snapshot_ <= progress_.applied();
   const bool lacks_room =
       room_ != room_level::ample && progress_.snapshot_backlog() >= early_snapshot_backlog;
   const bool is_stuck = room_ == room_level::stalled && entries_.empty() && !has_snapshot_failed_;
-  if (lacks_room || is_stuck || (snapshot_retry_at_ != never && now() >= snapshot_retry_at_))
+  if (is_wanted || lacks_room || is_stuck || (snapshot_retry_at_ != never && now() >= snapshot_retry_at_))
     progress_.begin_snapshot(0);
   else
     progress_.maybe_begin_snapshot();
@@ -110,6 +114,8 @@ void applier::on_snapshot_written(const snapshot_written& response) {
 
 void applier::report_snapshot(bool has_failed, bool is_out_of_space) {
   snapshot_retry_at_ = is_out_of_space ? now() + snapshot_retry_interval : never;
+  if (has_failed)
+    wanted_snapshot_ = {};
   snapshot_outcome outcome{"", is_out_of_space};
   if (is_out_of_space)
     outcome.problem = "the last snapshot did not fit on the disk";

@@ -1,6 +1,7 @@
 #include "actors/node/directory/founding.hpp"
 
 #include "actors/disk/metadata_file.hpp"
+#include "actors/node/problems.hpp"
 #include "protocol/cluster/host_port.hpp"
 
 #include <fmt/format.h>
@@ -63,11 +64,15 @@ void check_version(disk::file_system& files, const node_file& file) {
 
 founding::founding(disk::file_system& files, const node_identity& identity)
     : files_(files), identity_(identity), file_(open_node_file(files, identity)),
-      bootstrapper_(
-          {.name = identity.name, .list = identity.listed, .first_id = {0}, .list_option = "initial_cluster"},
-          file_.bootstrap, files.random_key()) {
+      bootstrapper_({.name = identity.name,
+                     .list = identity.listed,
+                     .version = identity.version,
+                     .first_id = {0},
+                     .list_option = "initial_cluster"},
+                    file_.bootstrap, files.random_key()) {
   check_address();
-  if (file_.version == 1) { // a program of that version would misread the entries that follow
+  if (file_.version <
+      node_file{}.version) { // a program of that version would misread the entries that follow
     file_.version = node_file{}.version;
     disk::write_metadata(files_, file_);
   }
@@ -112,6 +117,8 @@ void founding::on_reply(const endpoint& contact, frames::bootstrap_reply reply) 
   if (!position || reply.response.requester != directory() ||
       reply.response.epoch != bootstrapper_.request_for(*position).epoch)
     return;
+  if (reply.cluster_version > identity_.version) // before this node can replace a member
+    throw older_program_error(identity_.version, reply.cluster_version);
   bootstrapper_.on_response(*position, reply.response);
   for (const auto& member : reply.members)
     on_member_seen(member);
@@ -159,6 +166,11 @@ void founding::on_entries_lost() {
   file_.has_lost_entries = {true};
   disk::write_metadata(files_, file_);
   throw_entries_lost(files_);
+}
+
+void founding::store_last_stop(const reply_checkpoint& checkpoint) {
+  if (std::exchange(file_.last_stop.value, checkpoint) != checkpoint)
+    disk::write_metadata(files_, file_);
 }
 
 void founding::on_log_created() {

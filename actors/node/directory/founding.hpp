@@ -5,6 +5,7 @@
 // protocol.
 
 #include "actors/disk/recover.hpp"
+#include "actors/node/applier/replay_check.hpp"
 #include "actors/node/network/frames.hpp"
 #include "protocol/cluster/bootstrapper.hpp"
 
@@ -18,15 +19,16 @@ struct node_identity {
   std::string name;
   std::vector<endpoint> listed; ///< its `initial_cluster`, sorted by name
   bool uses_tls = false;        ///< otherwise it dials only loopback addresses
+  std::uint32_t version = 1;    ///< of its program
 
   const endpoint& self() const { return *std::ranges::find(listed, name, &endpoint::name); }
 };
 
 /// The metadata file that marks a node's directory.
 struct node_file {
-  /// Also of the entries and the snapshots. Version 3 writes them as version 2 does, but may hold those of
-  /// version 1, which a program of version 2 would misread.
-  std::uint32_t version = 3;
+  /// Also of the entries and the snapshots, which may be those of any earlier version too. Version 4 has
+  /// added the hashes of the replies, and the cluster's version.
+  std::uint32_t version = 4;
   std::string application;
   std::string name;
   cluster::bootstrap_state bootstrap; ///< its outcome has the founders, also if this node has joined
@@ -35,8 +37,9 @@ struct node_file {
   encoding::added<2, bool> has_lost_entries = {}; ///< a leader has said so
   /// `restore` has written it, or has begun to. It has finished once `has_log` is set.
   encoding::added<3, bool> is_restored = {};
+  encoding::added<4, reply_checkpoint> last_stop = {};
   TROUPE_FIELDS("node", version, application, name, bootstrap, has_log, joined_at, has_lost_entries,
-                is_restored);
+                is_restored, last_stop);
 
   bool is_restore_unfinished() const { return is_restored.value && !has_log; }
 };
@@ -62,6 +65,7 @@ class founding {
   /// The nodes to ask: the listed ones, and the members that this node has heard of.
   std::vector<endpoint> contacts() const;
   cluster::bootstrap_request request_for(const endpoint& contact) const;
+  /// @throws std::runtime_error if that cluster has a later version than this program
   void on_reply(const endpoint& contact, frames::bootstrap_reply reply);
   void on_unreachable(const endpoint& contact, std::string reason);
   /// A member of some cluster has connected. This node then founds none.
@@ -82,6 +86,9 @@ class founding {
   bool has_joined() const { return !file_.joined_at.value.empty(); }
   bool is_restored() const { return file_.is_restored.value; }
   disk::log_identity log_identity() const;
+  const reply_checkpoint& last_stop() const { return file_.last_stop.value; }
+  /// @throws disk::disk_error
+  void store_last_stop(const reply_checkpoint& checkpoint);
   /// Call when the log exists, before Raft sends a message.
   /// @throws disk::disk_error
   void on_log_created();

@@ -2,6 +2,7 @@
 
 #include "actors/disk/metadata_file.hpp"
 #include "actors/node/applier/node_state.hpp"
+#include "actors/node/problems.hpp"
 #include "actors/state/replicated_state.hpp"
 #include "protocol/node_entries.hpp"
 
@@ -23,24 +24,33 @@ loaded_state load_stored_state(disk::file_system& files, std::string_view applic
     throw fail(fmt::format("belongs to the application {}, not {}", file->application, application));
   if (!file->has_log || !file->bootstrap.outcome)
     throw fail("the node has never been a member of a cluster, and has no state");
-  const auto stored = disk::recover_existing(files, file->bootstrap.outcome->self).state;
+  auto stored = disk::recover_existing(files, file->bootstrap.outcome->self).state;
+  replay_check check(stored, file->last_stop.value);
 
   node_state state(make_state);
   state.set_founders(file->bootstrap.outcome->founders);
   replicated_state progress(state, {});
   if (const auto error = stored.snapshot ? progress.load_snapshot({stored.snapshot, true}) : std::nullopt)
     throw fail("the state machine cannot load the snapshot: " + *error);
+  std::optional<index_range> mismatch;
   for (const auto& entry : stored.entries) {
     if (entry->index <= progress.applied())
       continue;
     if (const auto write = decode_node_request(*entry); write && write->sequence)
       state.apply_write(*write, *entry);
-    else
-      state.apply_control_entry(*entry);
+    else if (const auto range = state.apply_control_entry(*entry); !mismatch)
+      mismatch = range;
     progress.record_applied(*entry);
+    check.on_entry(entry->index, state.replies().hashes());
   }
-  return {std::move(state).take_inner(), progress.applied_term().value, progress.applied().value,
-          progress.applied_time()};
+  mismatch = mismatch ? mismatch : check.doubt();
+  const auto version = state.version();
+  return {std::move(state).take_inner(),
+          progress.applied_term().value,
+          progress.applied().value,
+          progress.applied_time(),
+          version,
+          mismatch ? in_entries(replies_differ, mismatch->after, mismatch->last) : ""};
 }
 
 // ---- restoring
@@ -91,13 +101,18 @@ raft::snapshot_data_ptr stage_verified(disk::disk_log& log, node_state& state, l
 
 } // namespace
 
-loaded_state check_restorable(loaded_state loaded) {
+loaded_state check_restorable(loaded_state loaded, std::uint32_t program_version) {
   constexpr std::uint64_t max_position = std::uint64_t{1} << 56U;
   if (!loaded.state)
     throw std::invalid_argument("restore: the loaded state has no state machine");
   if (loaded.term > max_position || loaded.index > max_position || loaded.time < wall_time{} ||
-      loaded.time > max_wall_time)
-    throw std::invalid_argument("restore: the term, the index or the time is out of range");
+      loaded.time > max_wall_time || loaded.version == 0)
+    throw std::invalid_argument("restore: the term, the index, the time or the version is out of range");
+  if (loaded.version > program_version)
+    throw std::invalid_argument(
+        fmt::format("restore: this program is older than the state: node_options.version is {0}, "
+                    "but the state has version {1}. Use a program of version {1} or later",
+                    program_version, loaded.version));
   loaded.term = std::max<std::uint64_t>(loaded.term, 1); // a snapshot covers at least one entry
   loaded.index = std::max<std::uint64_t>(loaded.index, 1);
   return loaded;
@@ -107,7 +122,7 @@ void write_restored_directory(disk::file_system& files, const node_identity& ide
                               const state_machine_factory& make_state, loaded_state loaded,
                               disk::log_options options) {
   require_empty(files);
-  const cluster::initial_member self{{0}, identity.name, identity.self().address};
+  const cluster::initial_member self{{0}, identity.name, identity.self().address, loaded.version};
   // The name is random, so no member of the old cluster, or of another restore, can take part.
   const cluster::bootstrap_outcome founded{fmt::format("{:016x}", files.random_key()), self.id, {self}};
   node_file file{.application = identity.application,

@@ -15,7 +15,7 @@ using endpoint = cluster::listed_member;
 namespace troupe::actors::frames {
 
 /// Increment it for a change that a running cluster could not follow.
-inline constexpr std::uint32_t protocol_version = 4;
+inline constexpr std::uint32_t protocol_version = 5;
 
 /// Large enough for a log entry with the largest command.
 inline constexpr std::size_t max_bytes = 64 << 20;
@@ -86,7 +86,8 @@ struct bootstrap_reply {
   std::vector<cluster::initial_member> founders = {}; ///< the log begins with these members
   std::vector<endpoint> members = {};                 ///< so that a joining node finds the leader
   bool is_name_running = false; ///< it hears from a member with the name of the requester
-  TROUPE_CODED_FIELDS("bootstrap_reply", 71, response, founders, members, is_name_running);
+  std::uint32_t cluster_version = 0;
+  TROUPE_CODED_FIELDS("bootstrap_reply", 71, response, founders, members, is_name_running, cluster_version);
 };
 
 using frame = std::variant<for_raft, for_node, hello, welcome, refusal, echo, cluster::receipt, for_founding,

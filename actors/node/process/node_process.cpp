@@ -219,6 +219,8 @@ void node::process::release() {
       log(log_level::error, "storage failure: " + error);
     else if (parts.storage)
       parts.log->mark_clean_shutdown();
+    if (parts.runtime)
+      parts.runtime->store_checkpoint();
   } catch (const disk::disk_error& error) { // it loses no data
     log(log_level::warning, std::string("cannot record the clean shutdown: ") + error.what());
   }

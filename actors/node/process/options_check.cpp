@@ -44,7 +44,8 @@ node_identity check_identity(const node_options& options) {
          fmt::format("does not list this node, {}", options.name));
   expect(options.initial_cluster.size() <= node_members::max_members, "initial_cluster",
          "lists more than 21 members");
-  node_identity identity{options.application, options.name, {}, !options.peer_certs.empty()};
+  expect(options.version > 0, "version", "must be at least 1");
+  node_identity identity{options.application, options.name, {}, !options.peer_certs.empty(), options.version};
   for (const auto& [name, text] : options.initial_cluster) {
     check_name("initial_cluster", name);
     const auto address = parse_address("initial_cluster", text);

@@ -18,6 +18,8 @@ struct node_view {
   node_health health = {};
   room_level room = room_level::ample;
   snapshot_outcome last_snapshot = {};
+  log_index stored_snapshot = {}; ///< it has durably replaced the log up to here
+  replies_changed replies = {};
 
   bool leads() const { return raft.leader == self; }
   /// Whether the applier has applied the entry of this start, and so all earlier ones.

@@ -12,8 +12,8 @@ bool status_keeper::update(instant now) {
   const auto& members = node_.members;
   const auto& health = node_.health;
   for (const auto& [id, report] : health.reports)
-    applied_by_peer_[id] = report.applied;
-  std::erase_if(applied_by_peer_, [&](const auto& peer) { return members.has_left(peer.first); });
+    last_reports_[id] = report;
+  std::erase_if(last_reports_, [&](const auto& peer) { return members.has_left(peer.first); });
   node_status next{node_phase::ready,
                    node_.raft.leader == no_replica ? "" : node_.name_of(node_.raft.leader),
                    {},
@@ -21,7 +21,8 @@ bool status_keeper::update(instant now) {
                    node_.raft.term.value,
                    health.commit.value,
                    health.applied.value,
-                   health.snapshot.value};
+                   health.snapshot.value,
+                   node_.replies.version};
   if (!next.problem.empty())
     next.phase = node_phase::waiting;
   add_problem(next.problem, describe_membership());
@@ -46,6 +47,8 @@ std::string status_keeper::describe_wait() const {
       return node_.health.applied < node_.health.commit
                  ? "this node is catching up with the log"
                  : "waiting for the leader to commit this node's start";
+    if (node_.has_started() && !node_.replies.report.is_compared())
+      return replay_is_not_compared;
     // An operator who has replaced a disk takes `ready` to mean that the cluster survives a failure again.
     const auto& configuration = members.configuration();
     return configuration.is_learner(node_.self) && configuration.voters.size() % 2 == 0
@@ -106,6 +109,13 @@ std::string status_keeper::describe_health(instant now) {
       problems,
       track(lag_, health.is_lagging ? "this node lags behind the log, so its requests wait" : "", now));
   add_problem(problems, node_.last_snapshot.problem);
+  const auto& range = node_.replies.disagreement;
+  add_problem(problems, track(disagreement_,
+                              range ? in_entries(no_majority_agrees, range->after, range->last) +
+                                          ", so apply is not deterministic, or differs between their "
+                                          "programs. compare_states shows whether their states differ too"
+                                    : "",
+                              now));
   track(link_to_leader_, describe_link_to_leader(), now);
   return problems;
 }
@@ -121,8 +131,9 @@ std::string status_keeper::track(logged_problem& problem, std::string text, inst
 
 member_status status_keeper::status_of(const node_member& member, node_role role) {
   if (member.id == node_.self)
-    return {member.address, role, true, node_.health.applied.value};
-  return {member.address, role, reach_.is_responsive(member), applied_by_peer_[member.id].value};
+    return {member.address, role, true, node_.health.applied.value, node_.identity.version};
+  const auto& report = last_reports_[member.id];
+  return {member.address, role, reach_.is_responsive(member), report.applied.value, report.program_version};
 }
 
 void status_keeper::log_reachability(const node_status& next, instant now) {

@@ -11,6 +11,10 @@
 
 namespace troupe::actors {
 
+/// Why a node that has applied the entry of its start is not ready yet.
+inline constexpr auto replay_is_not_compared =
+    "this node waits until a majority has confirmed the replies of its replay";
+
 class status_keeper {
  public:
   /// The references must outlive this object.
@@ -43,9 +47,10 @@ class status_keeper {
   const host& host_;
   duration max_call_time_;
   node_status status_;
-  std::map<replica_id, log_index> applied_by_peer_; ///< as each has last reported it
+  std::map<replica_id, member_report> last_reports_;
   logged_problem hang_{"the state machine has returned"}, hung_disk_{"the disk has finished its write"},
-      lag_{"this node has caught up"}, link_to_leader_{"this node reaches the leader again"};
+      lag_{"this node has caught up"}, link_to_leader_{"this node reaches the leader again"},
+      disagreement_{"the members' replies agree again"};
   std::map<std::string, std::string> failures_; ///< by name, as last seen
   std::set<std::string> absent_; ///< the members of which the log has last said that they are out of reach
   net::log_limiter log_limiter_;

@@ -52,7 +52,7 @@ TEST_CASE_FIXTURE(nodes, "node operations: every status shows a dead, a silent a
     CHECK(status(id).commit_index == commit_index(lead).value);
     CHECK(status(id).applied_index == commit_index(lead).value);
     CHECK(seen(id, victim) ==
-          member_status{seen(id, victim).address, node_role::voter, true, commit_index(lead).value});
+          member_status{seen(id, victim).address, node_role::voter, true, commit_index(lead).value, 1});
   }
   const auto before = commit_index(lead).value;
   bool is_reachable = false;
@@ -192,10 +192,11 @@ TEST_CASE_FIXTURE(nodes, "node operations: with_state and a backup wait for a fo
     submit({"SET", "k", value}, first_client, elect());
   run_for(50ms);
   SUBCASE("with_state") {
+    const auto committed = commit_index(slow);
     log_index index;
     CHECK(with_state(slow, [&](const state_machine&, log_index applied) { index = applied; }).outcome ==
           outcome::ok);
-    CHECK(index == commit_index(slow));
+    CHECK(index == committed);
   }
   SUBCASE("a backup") {
     CHECK(backup(slow, directory / "backup").outcome == outcome::ok);

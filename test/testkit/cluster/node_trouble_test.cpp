@@ -176,6 +176,7 @@ TEST_CASE_FIXTURE(nodes, "trouble: after a restart of all, a leader that replays
   await(submit_at(slow, "SET", 60));
   crash(behind);
   await(submit_at(slow, "SET"));
+  run_for(2s); // without a record of the replies, a restarted node would wait for a majority's replay
   crash(slow);
   crash(late);
   set_call_times(slow, {.apply = 400ms});

@@ -395,7 +395,7 @@ TEST_CASE("state machine: log time does not go back under a leader that got it f
   cluster.run_for(1s);
   cluster.heal();
   cluster.run_for(5s);
-  REQUIRE(cluster.core(late).log().base_index() == cluster.core(leader).log().last_index());
+  REQUIRE(cluster.core(late).log().base_index() + 2 == cluster.core(leader).log().last_index());
   cluster.transfer_leadership(leader, late);
   cluster.run_for(1s);
   REQUIRE(cluster.leader() == late);
@@ -450,7 +450,7 @@ TEST_CASE("state machine: a retried write gets its large reply, also after a res
   REQUIRE_FALSE(cluster.request(swap).replied_at);
   for (const auto id : cluster.ids())
     if (id != origin) {
-      REQUIRE(cluster.core(id).log().last_index() == cluster.internals().stored(id).snapshot_index());
+      REQUIRE(cluster.core(id).log().last_index() == cluster.internals().stored(id).snapshot_index() + 2);
       cluster.crash(id);
       cluster.start(id);
     }
