@@ -8,8 +8,14 @@ namespace troupe {
 
 namespace {
 
-/// More than any name has.
-constexpr std::size_t max_name_bytes = 100;
+/// Calls `start` with a function that sets the future.
+template <class Result = reply, class Start>
+std::future<Result> future_of(Start start) {
+  const auto promise = std::make_shared<std::promise<Result>>();
+  auto future = promise->get_future();
+  start([promise](Result result) { promise->set_value(std::move(result)); });
+  return future;
+}
 
 state_machine_factory never_null(state_machine_factory make) {
   return [make = std::move(make)] {
@@ -44,27 +50,24 @@ void node::submit(command cmd, std::function<void(reply)> on_reply) {
 std::future<reply> node::submit(command cmd) { return process_->submit(std::move(cmd)); }
 
 std::future<reply> node::remove_member(std::string_view name) {
-  return process_->submit(
-      actors::submission{.admin = troupe::remove_member{std::string(name.substr(0, max_name_bytes))}});
+  return future_of([&](auto done) { process_->remove_member(name, done); });
 }
 
-std::future<state_comparison> node::compare_states() { return process_->compare_states(); }
+std::future<state_comparison> node::compare_states() {
+  return future_of<state_comparison>([&](auto done) { process_->compare_states(done); });
+}
 
 std::future<reply> node::transfer_leadership(std::string_view to) {
-  return process_->submit(actors::submission{.transferee = std::string(to.substr(0, max_name_bytes))});
+  return future_of([&](auto done) { process_->transfer_leadership(to, done); });
 }
 
 std::future<reply> node::with_state(state_function function, freshness wanted) {
-  if (!function) {
-    std::promise<reply> refusal;
-    refusal.set_value({outcome::no_effect, "the function is empty"});
-    return refusal.get_future();
-  }
-  auto task = std::make_shared<actors::state_task>(actors::state_task{wanted, std::move(function)});
-  return process_->submit(actors::submission{.is_read = true, .task = std::move(task)});
+  return future_of([&](auto done) { process_->with_state(std::move(function), wanted, done); });
 }
 
-std::future<reply> node::backup(const std::filesystem::path& file) { return process_->backup(file); }
+std::future<reply> node::backup(const std::filesystem::path& file) {
+  return future_of([&](auto done) { process_->backup(file, done); });
+}
 
 std::future<reply> node::snapshot() { return process_->submit(actors::submission{.is_snapshot = true}); }
 

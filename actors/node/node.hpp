@@ -220,6 +220,7 @@ class node {
   std::function<void(command, std::function<void(reply)>)> submitter() const;
 
  private:
+  friend class node_proxy;
   class process;
   std::shared_ptr<process> process_;
 };

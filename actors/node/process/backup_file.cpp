@@ -6,7 +6,7 @@ namespace troupe::actors {
 
 void backup_file::answer(reply result) {
   if (!is_answered_.exchange(true))
-    result_.set_value(std::move(result));
+    std::exchange(done_, nullptr)(std::move(result));
 }
 
 void backup_file::post(std::function<void()> step) {

@@ -5,22 +5,20 @@
 #include "actors/node/process/callback_thread.hpp"
 #include "actors/node/submission.hpp"
 
-#include <future>
 #include <optional>
 
 namespace troupe::actors {
 
-/// Its future is ready once the file has its name, or has been deleted. Calls after that do nothing.
+/// It reports its result once the file has its name, or has been deleted. Calls after that do nothing.
 class backup_file final : public backup_sink, public std::enable_shared_from_this<backup_file> {
  public:
   /// @param path  absolute
   /// @param writer  does all I/O; must outlive the calls of this object
-  backup_file(std::filesystem::path path, callback_thread& writer)
-      : path_(std::move(path)), writer_(writer) {}
+  backup_file(std::filesystem::path path, callback_thread& writer, std::function<void(reply)> done)
+      : path_(std::move(path)), writer_(writer), done_(std::move(done)) {}
 
-  std::future<reply> future() { return result_.get_future(); }
   bool is_answered() const { return is_answered_; }
-  /// Sets the future, unless that has been done.
+  /// Reports the result, unless that has been done.
   void answer(reply result);
 
   bool has_room() const override { return queued_bytes_ < max_queued_bytes; }
@@ -42,7 +40,7 @@ class backup_file final : public backup_sink, public std::enable_shared_from_thi
   std::optional<disk::new_file> file_;
   std::atomic<std::size_t> queued_bytes_ = 0;
   std::atomic<bool> is_answered_ = false;
-  std::promise<reply> result_;
+  std::function<void(reply)> done_;
 };
 
 } // namespace troupe::actors

@@ -271,7 +271,16 @@ void node::process::on_status(const node_status& status) {
   announce_status();
 }
 
+void node::process::watch_status(std::function<bool()> notify) {
+  const std::lock_guard lock(watchers_mutex_);
+  status_watchers_.push_back(std::move(notify));
+}
+
 void node::process::announce_status() {
+  {
+    const std::lock_guard lock(watchers_mutex_);
+    std::erase_if(status_watchers_, [](const auto& notify) { return !notify(); });
+  }
   if (!options_.on_status || is_status_due_.exchange(true))
     return;
   callbacks_.post([this] {

@@ -38,10 +38,20 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
 
   void submit(command cmd, std::function<void(reply)> on_reply);
   std::future<reply> submit(command cmd);
-  /// Submits a removal, a transfer or the task of `with_state`.
-  std::future<reply> submit(actors::submission request);
-  std::future<state_comparison> compare_states();
-  std::future<reply> backup(const std::filesystem::path& file);
+
+  /// Gets the result of a call, once, on whichever thread has it. It must not block, or run the user's code.
+  template <class Result = reply>
+  using completion = std::function<void(Result)>;
+  void submit_for_actor(command cmd, completion<> done);
+  void remove_member(std::string_view name, completion<> done);
+  void compare_states(completion<state_comparison> done);
+  void transfer_leadership(std::string_view to, completion<> done);
+  void with_state(state_function function, freshness wanted, completion<> done);
+  void backup(const std::filesystem::path& file, completion<> done);
+  void snapshot(completion<> done);
+  /// Calls `notify` whenever the status may have changed, until it returns false. It must not block either.
+  void watch_status(std::function<bool()> notify);
+
   void save_trace(const std::filesystem::path& file);
   bool wait_until_ready(std::chrono::milliseconds timeout);
   node_status status();
@@ -95,6 +105,7 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   void check_certificates();
   void submit_command(command cmd, std::shared_ptr<call> from);
   void submit(actors::submission request, std::shared_ptr<call> from);
+  void submit(actors::submission request, completion<> done);
   void on_answered();
   void on_shortage(const std::string& error);
   bool wait_in_shortage();
@@ -138,6 +149,8 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   std::atomic<std::size_t> unanswered_ = 0;         ///< the accepted requests
   std::atomic<std::size_t> unposted_callbacks_ = 0; ///< of those
 
+  std::mutex watchers_mutex_;
+  std::vector<std::function<bool()>> status_watchers_;
   std::atomic<bool> is_status_due_ = true; ///< a call of `on_status` is queued, or the node has not started
   std::atomic<bool> is_certificate_check_due_ = false;
   std::optional<node_status> announced_; ///< without indexes; belongs to the callbacks' thread

@@ -13,10 +13,12 @@ namespace {
 constexpr std::size_t request_overhead_bytes = 512;
 /// How soon a caller that waits for `is_read` notices that the node is being destroyed.
 constexpr std::chrono::milliseconds classifier_poll_interval{50};
+/// More than any name has.
+constexpr std::size_t max_name_bytes = 100;
 
 } // namespace
 
-/// Where the answer to a request goes: to a callback, to a future, or to the file of a backup.
+/// Where the answer to a request goes: to a callback, to a future, or to a completion.
 class node::process::call final : public actors::caller, public std::enable_shared_from_this<call> {
  public:
   explicit call(process& owner) : owner_(owner) {}
@@ -56,14 +58,15 @@ class node::process::call final : public actors::caller, public std::enable_shar
   }
   void deliver_comparison(state_comparison result) override {
     release_bytes();
-    comparison.value().set_value(std::move(result));
+    std::exchange(on_comparison, nullptr)(std::move(result));
     owner_.on_answered();
   }
 
-  // It has at most one of the first three. Whoever answers takes it, because the actors may keep this object.
+  // It has one of the first four. Whoever answers takes it, because the actors may keep this object.
   std::function<void(reply)> on_reply;
   std::optional<std::promise<reply>> promise;
-  std::optional<std::promise<state_comparison>> comparison;
+  completion<> done;
+  completion<state_comparison> on_comparison;
   actors::state_task_ptr task;
 
  private:
@@ -81,13 +84,14 @@ class node::process::call final : public actors::caller, public std::enable_shar
         });
   }
   void fulfil() {
-    const auto backup = task ? std::exchange(task->backup, nullptr) : nullptr;
+    if (task)
+      task->backup = nullptr;
     if (promise)
       std::exchange(promise, std::nullopt)->set_value(std::move(result_));
-    else if (comparison)
-      comparison->set_value({.problem = std::move(result_.value)});
-    else if (backup && result_.outcome != outcome::ok)
-      backup->fail(std::move(result_.value));
+    else if (done)
+      std::exchange(done, nullptr)(std::move(result_));
+    else if (on_comparison)
+      std::exchange(on_comparison, nullptr)({.problem = std::move(result_.value)});
   }
 
   process& owner_;
@@ -108,18 +112,37 @@ std::future<reply> node::process::submit(command cmd) {
   return future;
 }
 
-std::future<reply> node::process::submit(actors::submission request) {
+void node::process::submit_for_actor(command cmd, completion<> done) {
   auto from = std::make_shared<call>(*this);
-  auto future = from->promise.emplace().get_future();
-  submit(std::move(request), std::move(from));
-  return future;
+  from->done = std::move(done);
+  submit_command(std::move(cmd), std::move(from));
 }
 
-std::future<state_comparison> node::process::compare_states() {
+void node::process::submit(actors::submission request, completion<> done) {
   auto from = std::make_shared<call>(*this);
-  auto future = from->comparison.emplace().get_future();
+  from->done = std::move(done);
+  submit(std::move(request), std::move(from));
+}
+
+void node::process::remove_member(std::string_view name, completion<> done) {
+  submit({.admin = troupe::remove_member{std::string(name.substr(0, max_name_bytes))}}, std::move(done));
+}
+
+void node::process::compare_states(completion<state_comparison> done) {
+  auto from = std::make_shared<call>(*this);
+  from->on_comparison = std::move(done);
   submit({.admin = troupe::compare_states{}}, std::move(from));
-  return future;
+}
+
+void node::process::transfer_leadership(std::string_view to, completion<> done) {
+  submit({.transferee = std::string(to.substr(0, max_name_bytes))}, std::move(done));
+}
+
+void node::process::with_state(state_function function, freshness wanted, completion<> done) {
+  if (!function)
+    return done({outcome::no_effect, "the function is empty"});
+  auto task = std::make_shared<actors::state_task>(actors::state_task{wanted, std::move(function)});
+  submit({.is_read = true, .task = std::move(task)}, std::move(done));
 }
 
 void node::process::submit_command(command cmd, std::shared_ptr<call> from) {
@@ -144,26 +167,25 @@ void node::process::on_answered() {
   changed_.notify_all();
 }
 
-std::future<reply> node::process::backup(const std::filesystem::path& file) {
+void node::process::backup(const std::filesystem::path& file, completion<> done) {
   std::error_code ignored; // an empty path is refused below
-  const auto next =
-      std::make_shared<actors::backup_file>(std::filesystem::absolute(file, ignored), file_thread_);
-  auto future = next->future();
+  const auto next = std::make_shared<actors::backup_file>(std::filesystem::absolute(file, ignored),
+                                                          file_thread_, std::move(done));
   std::unique_lock lock(mutex_);
   if (const auto refusal = !file.has_filename()                 ? "the path of a backup must name a file"
                            : backup_ && !backup_->is_answered() ? actors::backup_is_running
                                                                 : refusal_.value_or("");
-      !refusal.empty()) {
-    next->answer({outcome::no_effect, refusal});
-    return future;
-  }
+      !refusal.empty())
+    return next->answer({outcome::no_effect, refusal});
   backup_ = next;
   next->restart();
   lock.unlock();
   const auto task = std::make_shared<actors::state_task>();
   task->backup = next;
-  submit({.is_read = true, .task = task}, std::make_shared<call>(*this));
-  return future;
+  submit({.is_read = true, .task = task}, [next](reply begun) {
+    if (begun.outcome != outcome::ok)
+      next->fail(std::move(begun.value));
+  });
 }
 
 void node::process::save_trace(const std::filesystem::path& file) {
