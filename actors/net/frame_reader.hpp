@@ -18,7 +18,9 @@ class frame_reader {
  public:
   frame_reader() = default;
   /// @param buffer_bytes  the size of the buffer while no larger frame is being read
-  explicit frame_reader(std::size_t buffer_bytes) : buffer_bytes_(buffer_bytes) {}
+  /// @param kept_bytes  a buffer that has grown to at most this size is kept
+  explicit frame_reader(std::size_t buffer_bytes, std::size_t kept_bytes = 0)
+      : buffer_bytes_(buffer_bytes), kept_bytes_(kept_bytes) {}
 
   asio::mutable_buffer prepare() {
     if (end_ == buffer_.size()) {
@@ -74,13 +76,13 @@ class frame_reader {
       return;
     std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);
     end_ -= std::exchange(begin_, 0);
-    if (end_ == 0 && buffer_.size() > buffer_bytes_) {
+    if (end_ == 0 && buffer_.size() > std::max(buffer_bytes_, kept_bytes_)) {
       buffer_.clear();
       buffer_.shrink_to_fit();
     }
   }
 
-  std::size_t buffer_bytes_ = frame_buffer_bytes;
+  std::size_t buffer_bytes_ = frame_buffer_bytes, kept_bytes_ = 0;
   std::string buffer_;
   std::size_t begin_ = 0, end_ = 0; ///< the unread range of `buffer_`
   std::size_t frame_end_ = 0;       ///< of the incomplete frame, which begins the buffer

@@ -7,7 +7,8 @@
 namespace troupe::net {
 
 struct framing_options {
-  std::size_t read_buffer_bytes = frame_buffer_bytes;  ///< while no larger frame is being read
+  std::size_t read_buffer_bytes = frame_buffer_bytes; ///< while no larger frame is being read
+  std::size_t kept_read_buffer_bytes = 0; ///< a buffer that has grown beyond both is freed once it is empty
   std::size_t write_buffer_bytes = frame_buffer_bytes; ///< a larger buffer is freed once it is written
   bool writes_inline = false; ///< a write that the socket takes whole ends before `flush` returns
 };
@@ -64,7 +65,8 @@ class framed_connection : public std::enable_shared_from_this<Derived> {
   friend Derived;
 
   explicit framed_connection(std::unique_ptr<stream> established = nullptr, framing_options options = {})
-      : stream_(std::move(established)), frames_(options.read_buffer_bytes), options_(options) {}
+      : stream_(std::move(established)), frames_(options.read_buffer_bytes, options.kept_read_buffer_bytes),
+        options_(options) {}
 
   void end_write(boost::system::error_code error) {
     const auto bytes = write_buffer_.size();

@@ -7,10 +7,18 @@
 
 namespace troupe::actors {
 
+namespace {
+
+/// The buffers keep room for a full append, because allocating one of that size costs more than sending it.
+constexpr net::framing_options peer_framing{
+    .kept_read_buffer_bytes = 2 << 20, .write_buffer_bytes = 4 << 20, .writes_inline = true};
+
+} // namespace
+
 class tcp_connector::tcp_connection final : public connection, public net::framed_connection<tcp_connection> {
  public:
   tcp_connection(tcp_connector& owner, std::unique_ptr<net::stream> established)
-      : framed_connection(std::move(established), {.writes_inline = true}), owner_(owner) {
+      : framed_connection(std::move(established), peer_framing), owner_(owner) {
     boost::system::error_code ignored; // the first read reports it
     remote_host_ = stream_->socket().remote_endpoint(ignored).address().to_string();
   }
