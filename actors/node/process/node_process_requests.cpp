@@ -2,6 +2,7 @@
 
 #include "actors/node/process/blocked_signals.hpp"
 #include "actors/node/process/node_process.hpp"
+#include "actors/node/router/write_window.hpp"
 
 #include <fmt/format.h>
 
@@ -236,14 +237,17 @@ std::string node::process::enqueue(actors::submission& request, call& from) {
 
 void node::process::take_submissions() {
   std::unique_lock lock(mutex_);
+  if (inbox_.empty())
+    return;
   auto requests = std::exchange(inbox_, {});
+  inbox_.reserve(std::min(requests.size(), actors::write_window::max_writes)); // the next batch will be alike
   lock.unlock();
   for (auto& request : requests)
     if (is_stopped_)
       request.caller->answer({outcome::no_effect, "the node has stopped"});
     else
       parts_->runtime->accept(request);
-  if (!requests.empty() && !is_stopped_)
+  if (!is_stopped_)
     parts_->runtime->submit(std::move(requests));
 }
 

@@ -169,6 +169,8 @@ void forwarder::retransmit(const situation& node) {
 }
 
 void forwarder::number_queued(instant now) {
+  if (!queued_.empty() && window_.has_room(now))
+    output_.requests.reserve(std::min(queued_.size(), write_window::max_writes));
   while (!queued_.empty() && window_.has_room(now)) {
     auto& next = queued_.front();
     if (must_refuse(next, now)) {

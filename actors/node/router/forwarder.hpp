@@ -5,7 +5,8 @@
 #include "actors/node/messages.hpp"
 #include "actors/node/router/write_window.hpp"
 
-#include <deque>
+#include <boost/container/deque.hpp>
+
 #include <vector>
 
 namespace troupe::actors {
@@ -66,6 +67,12 @@ class forwarder {
     std::uint64_t number() const { return request.sequence->number; }
   };
 
+  /// A `std::deque` would allocate for every second write.
+  template <class Write>
+  using write_queue =
+      boost::container::deque<Write, void,
+                              boost::container::deque_options_t<boost::container::block_size<64>>>;
+
   struct catch_up {
     instant since;
     log_index index;
@@ -94,9 +101,9 @@ class forwarder {
   replica_id leader_ = no_replica;
   std::pair<replica_id, term_number> receiver_{no_replica, {}}; ///< the last leader, with its term
 
-  std::deque<submission> queued_;     ///< without a number, so these can still fail without effect
-  std::deque<numbered_write> writes_; ///< also those that have timed out, because later ones wait for them
-  std::size_t timed_out_ = 0;         ///< the callers of so many at the front of `writes_` have been told
+  write_queue<submission> queued_;     ///< without a number, so these can still fail without effect
+  write_queue<numbered_write> writes_; ///< also those that have timed out, because later ones wait for them
+  std::size_t timed_out_ = 0;          ///< the callers of so many at the front of `writes_` have been told
   std::uint64_t last_number_ = 0;
   std::vector<awaited_write> awaited_;
   write_window window_;
