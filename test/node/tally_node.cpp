@@ -21,6 +21,10 @@
 //       starts to write and read until `rest`, and records each call and each reply in the file
 //   burst COUNT BYTES
 //       submits that many writes of that size at once, and does not wait for them
+//   offer PER_SECOND BYTES
+//       the same at a steady rate, until `rest`
+//   outcomes
+//       how many of those were ok, had no effect, and have an unknown outcome
 //   flood COUNT [retry]
 //       the same with slow reads. With `retry`, each is submitted again after its reply, until `rest`
 //   pending
@@ -114,7 +118,14 @@ class driver {
     if (words[0] == "run")
       return run(words);
     if (words[0] == "pending")
-      return fmt::format("{} {} {}", pending_.load(), failed_.load(), slow_reads.load());
+      return fmt::format("{} {} {}", pending_.load(), outcomes_[1] + outcomes_[2], slow_reads.load());
+    if (words[0] == "outcomes")
+      return fmt::format("{} {} {}", outcomes_[0].load(), outcomes_[1].load(), outcomes_[2].load());
+    if (words[0] == "offer") {
+      load_ = std::jthread(
+          std::bind_front(&driver::offer, this, std::stoll(words.at(1)), padded_write(words.at(2))));
+      return "ok";
+    }
     if (words[0] == "trouble" || words[0] == "burst" || words[0] == "flood") {
       cause_trouble(words);
       return "ok";
@@ -168,15 +179,24 @@ class driver {
           value = std::stoll(words.at(2));
       });
     is_retrying_ = words[0] == "flood" && words.size() > 2;
-    const auto cmd = words[0] == "flood" ? command{"TOTAL", "slowly"}
-                                         : command{"GROW", "0", std::string(std::stoull(words.at(2)), 'x')};
+    const auto cmd = words[0] == "flood" ? command{"TOTAL", "slowly"} : padded_write(words.at(2));
     for (auto count = std::stoull(words.at(1)); count > 0; --count)
       submit_in_background(cmd);
+  }
+  static command padded_write(const std::string& bytes) {
+    return {"GROW", "0", std::string(std::stoull(bytes), 'x')};
+  }
+  void offer(std::int64_t per_second, const command& cmd, const std::stop_token& stop) {
+    for (auto next = std::chrono::steady_clock::now(); !stop.stop_requested();
+         std::this_thread::sleep_until(next)) {
+      submit_in_background(cmd);
+      next += duration(1s) / per_second;
+    }
   }
   void submit_in_background(const command& cmd) {
     ++pending_;
     node_.submit(cmd, [this, cmd](const reply& result) {
-      failed_ += result.outcome == outcome::ok ? 0 : 1;
+      ++outcomes_.at(static_cast<std::size_t>(result.outcome));
       if (is_retrying_)
         submit_in_background(cmd);
       --pending_;
@@ -222,7 +242,8 @@ class driver {
 
   std::string writer_;
   std::uint64_t last_number_ = 0;
-  std::atomic<std::uint64_t> pending_ = 0, failed_ = 0;
+  std::atomic<std::uint64_t> pending_ = 0;
+  std::array<std::atomic<std::uint64_t>, 3> outcomes_{};
   std::atomic<bool> is_retrying_ = false;
   node node_;
   std::jthread load_;

@@ -1,0 +1,136 @@
+"""Checks what three nodes do under more load than they can serve, with default options.
+
+The state has 30 MB, and each disk has the size that the documentation asks for. scripts/bench starts this in
+namespaces of its own.
+"""
+
+import argparse
+import pathlib
+import shutil
+import sys
+import tempfile
+import time
+
+from cluster import Failure, await_leader, make_nodes, wait_for
+from faults import HOSTS, await_writes, build_machines, shell
+
+STATE_BYTES = 30_000_000
+DISK_MIB = 150
+APPLY_MS = 20
+CAPACITY = 1000 // APPLY_MS
+HOUR_MS = 3_600_000
+
+
+def expect(condition, report):
+    if not condition:
+        raise Failure(report)
+    return report
+
+
+def time_write(node):
+    failures, seconds, _ = node.ask("run 1 1").split()
+    return float(seconds) if failures == "0" else float("inf")
+
+
+class Loads:
+    """Each public method is one load. It returns a report."""
+
+    def __init__(self, nodes, seconds):
+        self._nodes, self._seconds = nodes, seconds
+        self._leader = await_leader(nodes)
+        self._loaded, self._other = (node for node in nodes if node is not self._leader)
+        self._leader.ask(f"GROW {STATE_BYTES}")
+        await_writes(nodes)
+
+    def _slow_down(self, loaded_ms=APPLY_MS):
+        for node in self._nodes:
+            node.ask(f"trouble apply {loaded_ms if node is self._loaded else APPLY_MS}")
+
+    def _offer(self, factor, size, caller):
+        """Meanwhile, a lone caller at another node writes once a second."""
+        self._loaded.ask(f"offer {factor * CAPACITY} {size}")
+        end, longest = time.monotonic() + self._seconds, 0
+        while time.monotonic() < end:
+            longest = max(longest, time_write(caller))
+            time.sleep(1)
+        self._loaded.ask("rest")
+        share = int(self._loaded.ask("outcomes").split()[0]) / (CAPACITY * self._seconds)
+        time.sleep(3)
+        afterwards = max(time_write(self._loaded), time_write(caller))
+        wait_for(lambda: self._loaded.ask("pending").startswith("0"), "the last answers")
+        ok, refused, unknown = map(int, self._loaded.ask("outcomes").split())
+        return expect(share >= 0.8 and unknown <= (ok + refused + unknown) / 100 and longest <= 2 and afterwards < 0.5,
+                      f"{share:.0%} of the capacity confirmed, {refused} refused, {unknown} unknown; a lone write "
+                      f"waited {longest:.2f} s at most, and {afterwards:.2f} s when the load had ended for 3 s")
+
+    def twice(self):
+        self._slow_down()
+        return self._offer(2, 200_000, self._other)
+
+    def tenfold(self):
+        self._slow_down()
+        return self._offer(10, 2_000, self._other)
+
+    def twice_at_fast_node(self):
+        self._slow_down(APPLY_MS // 2)
+        return self._offer(2, 2_000, self._other)
+
+    def tenfold_at_fast_node(self):
+        self._slow_down(APPLY_MS // 2)
+        return self._offer(10, 200_000, self._other)
+
+    def hung_follower(self):
+        self._slow_down()
+        self._other.ask(f"trouble apply {HOUR_MS}")
+        report = self._offer(2, 200_000, self._leader)
+        self._other.ask("trouble apply 0")
+        began = time.monotonic()
+        await_writes([self._other])
+        return f"{report}; the follower caught up in {time.monotonic() - began:.1f} s"
+
+    def burst(self):
+        self._loaded.ask("burst 100000 1")
+        wait_for(lambda: self._loaded.ask("pending").startswith("0"), "the burst")
+        failed = self._loaded.ask("pending").split()[1]
+        return expect(failed == "0", f"{failed} of 100,000 writes failed")
+
+
+def run_load(program, work, name, seconds):
+    addresses = {member: f"{HOSTS[member]}:7101" for member in "abc"}
+    nodes = make_nodes(program, addresses, work, work, certificates=str(work))
+    try:
+        for node in nodes:
+            shutil.rmtree(work / node.name / "data", ignore_errors=True)
+            shell(f"mount -o remount,size={DISK_MIB}m {node.name}", work)
+            node.prefix = ["ip", "netns", "exec", node.name]
+            node.start()
+        print(f"{name}: {getattr(Loads(nodes, seconds), name)()}", flush=True)
+        wait_for(lambda: all(len(node.ask("status").split()) == 2 for node in nodes), "the statuses to clear")
+        expect((comparison := nodes[0].ask("compare")) == "agree", comparison)
+    finally:
+        for node in nodes:
+            node.kill()
+
+
+def main():
+    loads = [name for name in vars(Loads) if not name.startswith("_")]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", help=argparse.SUPPRESS)
+    parser.add_argument("names", nargs="*", metavar="LOAD", help="default: all of " + ", ".join(loads))
+    parser.add_argument("--seconds", type=float, default=60, help="of each load (default: 60)")
+    options = parser.parse_args()
+    if unknown := set(options.names) - set(loads):
+        parser.error(f"unknown load: {unknown.pop()}")
+    work = pathlib.Path(tempfile.mkdtemp(prefix="troupe-node-loads-"))
+    build_machines(work)
+    try:
+        for name in options.names or loads:
+            run_load(options.program, work, name, options.seconds)
+    except Failure as failure:
+        return f"FAILED: {name}: {failure}\nThe logs are in {work}"
+    shell("umount " + " ".join(HOSTS), work)
+    shutil.rmtree(work)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
