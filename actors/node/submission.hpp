@@ -14,8 +14,9 @@ using request_ticket = std::uint64_t;
 /// The id under which other nodes and traces know a request. Its MID is unique in the cluster.
 request_id make_request_id(replica_id node, session_id session, request_ticket ticket);
 
-/// Whoever waits for the answer to a request. The applier's reply races with the router's timeout, and with
-/// the end of the node. The first to `claim` the caller answers it, on its own thread.
+/// The part of the application that waits for the answer to a request. The applier's reply races with the
+/// router's timeout, and with the end of the node. The first to `claim` the caller answers it, on its own
+/// thread.
 class caller {
  public:
   virtual ~caller() = default;
@@ -58,7 +59,7 @@ class backup_sink {
 /// begun.
 struct state_task {
   freshness wanted = freshness::linearizable;
-  // It has one of these. Only whoever has claimed the caller may use them.
+  // It has one of these. Only the thread that has claimed the caller may use them.
   state_function function{};
   std::shared_ptr<backup_sink> backup{};
 };
@@ -74,7 +75,8 @@ struct submission {
   bool is_snapshot = false;
 
   caller_ptr caller = {};
-  instant submitted_at = {}; ///< on the node's clock. It must not be before that of an earlier submission
+  instant submitted_at = {};    ///< on the node's clock. It must not be before that of an earlier submission
+  bool follows_refusal = false; ///< the node has just refused another request, because too many were pending
   // The `node_runtime` fills these in.
   request_ticket ticket = 0;
   instant deadline = {};

@@ -131,6 +131,7 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   node_status status_;
   std::optional<std::string> refusal_; ///< why no request is accepted any more
   std::vector<actors::submission> inbox_;
+  bool has_refused_ = false;               ///< for a lack of memory, since it has last accepted a write
   std::atomic<bool> is_destroyed_ = false; ///< may be read without the mutex
   bool is_stop_due_ = false;               ///< the destructor's grace periods have ended
   bool has_replied_to_all_ = false;        ///< the node has stopped, and has posted its last callback

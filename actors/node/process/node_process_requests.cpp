@@ -63,7 +63,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
     owner_.on_answered();
   }
 
-  // It has one of the first four. Whoever answers takes it, because the actors may keep this object.
+  // It has one of the first four. Answering takes it, because the actors may keep this object.
   std::function<void(reply)> on_reply;
   std::optional<std::promise<reply>> promise;
   completion<> done;
@@ -224,9 +224,13 @@ std::string node::process::enqueue(actors::submission& request, call& from) {
   const std::lock_guard lock(mutex_);
   if (refusal_)
     return *refusal_;
-  if (const auto pending = pending_bytes_.load(); pending > 0 && pending + bytes > options_.max_pending_bytes)
+  if (const auto pending = pending_bytes_.load();
+      pending > 0 && pending + bytes > options_.max_pending_bytes) {
+    has_refused_ = true;
     return fmt::format("too many requests are pending: they take {} bytes, and max_pending_bytes is {}",
                        pending, options_.max_pending_bytes);
+  }
+  request.follows_refusal = !request.is_read && std::exchange(has_refused_, false);
   from.accept(bytes);
   request.submitted_at = now();
   inbox_.push_back(std::move(request));

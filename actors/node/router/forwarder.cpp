@@ -191,15 +191,16 @@ void forwarder::number_queued(instant now) {
 }
 
 /// A queue whose first write can no longer finish behind a backlog shows that the load is no burst. The queue
-/// is then kept short, so that it ends with the load. A write that has hardly waited always gets its chance,
-/// in case the estimate is wrong.
+/// is then kept short, so that it ends with the load. The same holds for a queue that has overflowed, and has
+/// filled up again. A write that has hardly waited always gets its chance, in case the estimate is wrong.
 bool forwarder::must_refuse(const submission& write, instant now) {
   const auto waited = now - write.submitted_at;
   if (waited <= std::min((write.deadline - write.submitted_at) / 10, max_hopeless_wait))
     return false;
   const auto expected = window_.expected_time(write.command.total_bytes());
   const bool is_late = now + expected + expected / 4 >= write.deadline;
-  const bool is_shed = now < overloaded_until_ && waited > max_hopeless_wait;
+  const bool is_shed =
+      (write.follows_refusal || write.submitted_at < overloaded_until_) && waited > max_hopeless_wait;
   if ((is_late || is_shed) && expected >= write_window::max_backlog / 2)
     overloaded_until_ = now + 2 * std::max(expected, max_hopeless_wait);
   return is_late || is_shed;

@@ -199,6 +199,24 @@ TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows the rate of 
   CHECK(count_sent() == expected);
 }
 
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it keeps a queue short that has overflowed, but no other") {
+  constexpr auto cost = write_window::max_backlog / write_window::probe_writes;
+  submit(write_window::probe_writes);
+  poll();
+  bool has_overflowed = false;
+  SUBCASE("a burst") {}
+  SUBCASE("an overflow") { has_overflowed = true; }
+  subject.submit({.command = {"x"},
+                  .submitted_at = now,
+                  .follows_refusal = has_overflowed,
+                  .ticket = ++last_ticket,
+                  .deadline = now + 10s});
+  submit();
+  now = now + 1'500ms;
+  execute(2, cost);
+  CHECK(poll() == (has_overflowed ? "9:no_effect 10:no_effect" : "w9/2 w10/2"));
+}
+
 TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: a node with a full disk numbers no write") {
   subject.on_conditions({.is_disk_full = true}, now);
   submit();
