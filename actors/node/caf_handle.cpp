@@ -73,8 +73,9 @@ class node_proxy : public node_proxy_actor::base {
             [this](node_call::status) { return node_->status(); },
             [this](node_call::watch_status& call) { add_listener(std::move(call.listener)); },
             [this](node_call::with_state& call) {
-              return begin(
-                  [&](auto done) { node_->with_state(std::move(call.function), call.wanted, done); });
+              return begin([&](auto done) {
+                node_->with_state(until_exit(std::move(call.function)), call.wanted, done);
+              });
             },
             [this](const node_call::transfer_leadership& call) {
               return begin([&](auto done) { node_->transfer_leadership(call.to, done); });
@@ -99,6 +100,7 @@ class node_proxy : public node_proxy_actor::base {
 
   void on_exit() override {
     address_->close();
+    functions_->close();
     constexpr auto reason = "the handle has ended before the node has answered";
     calls_.finish_all({outcome::unknown, reason});
     comparisons_.finish_all({.problem = reason});
@@ -123,6 +125,17 @@ class node_proxy : public node_proxy_actor::base {
 
     std::recursive_mutex mutex; ///< `send` may release the last handle, and so make the actor exit
     caf::actor_addr actor;
+  };
+
+  /// Once a request has its answer, its function must not run, because what that refers to may be gone.
+  struct function_gate {
+    void close() {
+      const std::lock_guard lock(mutex);
+      is_closed = true;
+    }
+
+    std::recursive_mutex mutex; ///< held while a function runs
+    bool is_closed = false;
   };
 
   /// The requests that wait for the node. They keep the actor alive.
@@ -163,6 +176,15 @@ class node_proxy : public node_proxy_actor::base {
     return calls_.add(last_number_, *this);
   }
 
+  state_function until_exit(state_function function) const {
+    if (!function)
+      return nullptr;
+    return [gate = functions_, function = std::move(function)](const state_machine& state, log_index index) {
+      if (const std::lock_guard lock(gate->mutex); !gate->is_closed)
+        function(state, index);
+    };
+  }
+
   void add_listener(status_listener listener) {
     if (!listener)
       return;
@@ -178,10 +200,13 @@ class node_proxy : public node_proxy_actor::base {
     for (auto& [number, each] : listeners_)
       if (std::exchange(each.announced, actors::without_indexes(current)) != each.announced)
         send_anonymously(each.listener, current);
+    if (current.phase == node_phase::stopped)
+      listeners_.clear();
   }
 
   std::shared_ptr<troupe::node::process> node_;
   std::shared_ptr<return_address> address_ = std::make_shared<return_address>();
+  std::shared_ptr<function_gate> functions_ = std::make_shared<function_gate>();
   std::uint64_t last_number_ = 0;
   pending_requests<reply> calls_;
   pending_requests<state_comparison> comparisons_;

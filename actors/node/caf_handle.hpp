@@ -39,12 +39,13 @@ using status_listener = caf::typed_actor<caf_message<node_status>>;
 namespace node_call {
 
 struct status {};
-/// The listener is sent the status now and after each change, like `node_options::on_status`, until the
-/// listener or the handle ends.
+/// The listener is sent the status now and after each change, like `node_options::on_status`. The handle
+/// keeps it alive until the node stops, or one of the two actors exits.
 struct watch_status {
   status_listener listener;
 };
-/// The function runs on the state machine's thread, so it must not touch the state of your actor.
+/// The function runs on the state machine's thread, so it must not touch the state of your actor. It never
+/// runs after the request has been answered.
 struct with_state {
   state_function function;
   freshness wanted = freshness::linearizable;
@@ -77,6 +78,8 @@ using node_admin_handle = node_handle::extend<
 /// Spawns an actor in your system that submits commands to the node, in the order in which it gets them. It
 /// ends when no handle to it is left, and no request is pending. If it is told to exit, it answers the
 /// pending requests at once with `unknown`. It may outlive the node, and then answers with `no_effect`.
+///
+/// It must end before its actor system does, as all actors do by default.
 ///
 /// The node answers within its own `timeout`, so give `request` a longer one. A write that CAF has timed out
 /// may still be executed.

@@ -120,6 +120,20 @@ TEST_CASE_FIXTURE(node_fixture, "a handle that ends answers its pending requests
   }
 }
 
+TEST_CASE_FIXTURE(node_fixture, "the function of a request that its handle has given up never runs") {
+  actor_fixture app;
+  const auto handle = spawn_admin_handle(app.system, start(0));
+  std::atomic<bool> has_run = false;
+  auto call =
+      app.request(handle, node_call::with_state{[&](const state_machine&, log_index) { has_run = true; }});
+  app.ask<node_status>(handle, node_call::status{});
+  caf::anon_send_exit(handle, caf::exit_reason::user_shutdown);
+  CHECK(app.await<reply>(std::move(call)).outcome == outcome::unknown);
+  start_all();
+  CHECK(execute(0, {"GET", "k"}) == ""); // reads are executed in order
+  CHECK_FALSE(has_run);
+}
+
 TEST_CASE_FIXTURE(node_fixture, "a pending request keeps its handle alive") {
   actor_fixture app;
   auto write = app.request(spawn_handle(app.system, start(0)), command{"SET", "k", "v"});
