@@ -190,15 +190,24 @@ void forwarder::number_queued(instant now) {
   }
 }
 
-/// A queue whose first write can no longer finish behind a backlog shows that the load is no burst. The queue
-/// is then kept short, so that it ends with the load. The same holds for a queue that has overflowed, and has
-/// filled up again. A write that has hardly waited always gets its chance, in case the estimate is wrong.
+/// A write that has hardly waited always gets its chance, in case the estimate is wrong.
+///
+/// If the queue is too long to be worked off, some writes must be refused anyway. Those that begin then have
+/// time left for a failover.
+///
+/// A write that is late behind a backlog, or a queue that has overflowed and filled up again, shows that the
+/// load is no burst. The queue is then kept short, so that it ends with the load.
 bool forwarder::must_refuse(const submission& write, instant now) {
   const auto waited = now - write.submitted_at;
-  if (waited <= std::min((write.deadline - write.submitted_at) / 10, max_hopeless_wait))
+  const auto timeout = write.deadline - write.submitted_at;
+  if (waited <= std::min(timeout / 10, max_hopeless_wait))
     return false;
   const auto expected = window_.expected_time(write.command.total_bytes());
-  const bool is_late = now + expected + expected / 4 >= write.deadline;
+  const auto end = now + expected + expected / 4;
+  if (write.admin) // it may be the cure for the load
+    return end >= write.deadline;
+  const bool is_too_long = now + window_.cost() * std::ssize(queued_) >= queued_.back().deadline;
+  const bool is_late = end + (is_too_long ? timeout / 3 : duration::zero()) >= write.deadline;
   const bool is_shed =
       (write.follows_refusal || write.submitted_at < overloaded_until_) && waited > max_hopeless_wait;
   if ((is_late || is_shed) && expected >= write_window::max_backlog / 2)

@@ -15,7 +15,7 @@ void write_window::set_voters(const std::vector<replica_id>& heard, std::size_t 
 void write_window::on_sent(std::size_t bytes, instant now) {
   is_probing_ = is_probing(now);
   bytes_ += bytes;
-  in_flight_.push_back({now, bytes, bytes_});
+  in_flight_.push_back({now, bytes, bytes_, in_flight_.size() + 1});
 }
 
 void write_window::on_executed(replica_id member, const writes_executed& progress, instant now) {
@@ -47,6 +47,12 @@ void write_window::update(instant now) {
         std::max<duration>(now - std::max(last.sent_at, resent_at_), std::chrono::microseconds(1));
     bytes_per_second_ = static_cast<double>(last.bytes_in_flight) / in_seconds(took);
     min_latency_ = std::min(took, is_probing_ ? max_transfer_time : min_latency_);
+    if (is_probing_ || now >= period_began_at_ + max_backlog) {
+      last_peak_ = is_probing_ ? 0 : peak_;
+      peak_ = 0;
+      period_began_at_ = now;
+    }
+    peak_ = std::max(peak_, last.writes_in_flight);
     bytes_ -= last.bytes;
     finished_at_ = now;
     is_probing_ = false;
@@ -57,9 +63,17 @@ bool write_window::is_probing(instant now) const {
   return is_probing_ || (in_flight_.empty() && now >= finished_at_ + max_backlog);
 }
 
+/// The next writes may cost much more than the last ones, so the window grows only as far as it is used, as
+/// in TCP's slow start. It doubles with each round trip, and grows faster if those are long.
+std::size_t write_window::growth_limit() const {
+  const auto factor = 2 + static_cast<std::size_t>(min_latency_ / std::chrono::milliseconds(10));
+  return std::clamp(factor * std::max(peak_, last_peak_), probe_writes, max_writes);
+}
+
 bool write_window::has_room(instant now) const {
   const auto count = in_flight_.size();
-  if (count >= max_writes || bytes_ >= max_bytes || cost_ * static_cast<std::int64_t>(count) >= max_backlog)
+  if (count >= growth_limit() || bytes_ >= max_bytes ||
+      cost_ * static_cast<std::int64_t>(count) >= max_backlog)
     return false;
   if (is_probing(now))
     return count < probe_writes && bytes_ < min_bytes;

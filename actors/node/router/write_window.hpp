@@ -36,16 +36,19 @@ class write_window {
   bool has_room(instant now) const;
   /// How long a further write would take.
   duration expected_time(std::size_t bytes) const;
+  /// How long the state machines need for one write.
+  duration cost() const { return cost_; }
 
  private:
   struct write {
     instant sent_at;
     std::size_t bytes;
-    std::size_t bytes_in_flight; ///< when it was sent, including its own
+    std::size_t bytes_in_flight, writes_in_flight; ///< when it was sent, including itself
   };
 
   void update(instant now);
   bool is_probing(instant now) const;
+  std::size_t growth_limit() const;
 
   replica_id self_;
   std::vector<replica_id> voters_;
@@ -57,6 +60,10 @@ class write_window {
   std::uint64_t last_finished_ = 0;
   instant finished_at_, resent_at_;
   bool is_probing_ = true;
+  /// The highest `writes_in_flight` of those that have finished in this period of `max_backlog`, and in the
+  /// last.
+  std::size_t peak_ = 0, last_peak_ = 0;
+  instant period_began_at_;
   duration cost_{0};            ///< of a write, for this node or for the majority, whichever is slower
   duration min_latency_{0};     ///< since the last pause; the part of a write's time that is no queue
   double bytes_per_second_ = 0; ///< as the last finished write has experienced it

@@ -170,12 +170,15 @@ TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows what a write
   submit(2 * write_window::max_writes);
   CHECK(count_sent() == write_window::probe_writes);
   SUBCASE("cheap ones") {
-    execute(write_window::probe_writes);
-    CHECK(count_sent() == write_window::max_writes);
+    auto sent = write_window::probe_writes;
+    for (auto window = 2 * sent; window <= write_window::max_writes; sent += window, window *= 2) {
+      execute(sent);
+      CHECK(count_sent() == window);
+    }
   }
   SUBCASE("expensive ones") {
-    execute(write_window::probe_writes, write_window::max_backlog / 20);
-    CHECK(count_sent() == 20);
+    execute(write_window::probe_writes, write_window::max_backlog / 14);
+    CHECK(count_sent() == 14);
   }
   SUBCASE("it waits for the majority, and takes its cost") {
     subject.on_conditions({.voters = {own, first_leader, second_leader}, .quorum = 2}, now);
@@ -187,13 +190,13 @@ TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows what a write
 }
 
 TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows the rate of the links") {
-  submit(40, write_window::min_bytes);
+  submit(40, write_window::max_bytes / 4);
   CHECK(count_sent() == 1);
-  auto expected = write_window::max_bytes / write_window::min_bytes;
+  std::size_t expected = 4; // `max_bytes`
   SUBCASE("fast") { now = now + 1ms; }
   SUBCASE("slow") {
-    now = now + write_window::max_transfer_time / 4;
-    expected = 5; // a lone write has taken a quarter of that time, which comes on top
+    now = now + write_window::max_transfer_time / 2;
+    expected = 3; // a lone write has taken half of that time, which comes on top
   }
   execute(1);
   CHECK(count_sent() == expected);

@@ -99,6 +99,37 @@ TEST_CASE_FIXTURE(busy_nodes, "load: a burst that can be worked off within the t
   CHECK(count(outcome::ok) == requests().size());
 }
 
+TEST_CASE_FIXTURE(busy_nodes, "load: slow writes that follow cheap ones at once are not all admitted") {
+  const auto loaded = follower(0);
+  for (int i = 0; i < 200; ++i)
+    await(write_at(loaded));
+  slow_down_all({.apply = 20ms});
+  for (int i = 0; i < 2'000; ++i)
+    write_at(loaded);
+  run_for(3s);
+  CHECK(await(write_at(follower(1))) <= 2s);
+  run_for(10s);
+  CHECK(count(outcome::unknown) == 0);
+}
+
+TEST_CASE_FIXTURE(busy_nodes, "load: an overload leaves time for a failover, and for administration") {
+  const auto loaded = follower();
+  slow_down_all({.apply = 50ms});
+  offer(loaded, 25ms, 30s);
+  duration failover_after{0};
+  SUBCASE("while the queue grows") { failover_after = 11s; }
+  SUBCASE("when it is longest") { failover_after = 16s; }
+  SUBCASE("when it is kept short") { failover_after = 22s; }
+  run_for(failover_after);
+  const auto paused_leader = elect();
+  pause(paused_leader);
+  run_for(4s);
+  resume(paused_leader);
+  CHECK(compare_states(loaded).problem == "");
+  run_for(30s);
+  CHECK(count(outcome::unknown) == 0);
+}
+
 TEST_CASE_FIXTURE(busy_nodes, "load: a leader whose state machine is slow delays no other node") {
   set_call_times(elect(), {.apply = 2s});
   const auto healthy = follower();
