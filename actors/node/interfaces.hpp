@@ -6,7 +6,7 @@
 #include "actors/node/applier/replay_check.hpp"
 #include "actors/node/messages.hpp"
 
-// These ids must end before those of caf_handle.hpp, which begin at 3790.
+// These ids must end before those of the server, which begin at 3800.
 TROUPE_MESSAGE_TYPES(troupe_node_actors, 3755, actors::peer_connected, actors::peer_events, actors::from_node,
                      actors::to_node, actors::join_response, actors::submitted, actors::from_router,
                      actors::node_conditions, actors::execution_report, actors::current_session,

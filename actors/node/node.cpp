@@ -69,7 +69,9 @@ std::future<reply> node::backup(const std::filesystem::path& file) {
   return future_of([&](auto done) { process_->backup(file, done); });
 }
 
-std::future<reply> node::snapshot() { return process_->submit(actors::submission{.is_snapshot = true}); }
+std::future<reply> node::snapshot() {
+  return future_of([&](auto done) { process_->snapshot(done); });
+}
 
 void node::save_trace(const std::filesystem::path& file) { process_->save_trace(file); }
 

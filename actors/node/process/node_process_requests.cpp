@@ -139,6 +139,8 @@ void node::process::transfer_leadership(std::string_view to, completion<> done) 
   submit({.transferee = std::string(to.substr(0, max_name_bytes))}, std::move(done));
 }
 
+void node::process::snapshot(completion<> done) { submit({.is_snapshot = true}, std::move(done)); }
+
 void node::process::with_state(state_function function, freshness wanted, completion<> done) {
   if (!function)
     return done({outcome::no_effect, "the function is empty"});
