@@ -14,6 +14,8 @@ constexpr std::size_t max_deliveries = 100'000;
 } // namespace
 
 void runner::on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
+  if (status == delivery_status::held && current_.delivers)
+    schedule_arrival(cluster_.network().held_view().back().number);
   std::string error;
   const auto envelope = json::parse_envelope(bytes, error);
   if (!envelope)
@@ -24,6 +26,11 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
     unanswered_[{envelope->mid.value_or(""), to}] = cluster_.incarnation(to);
     lost_mids_.erase(envelope->mid.value_or(""));
   }
+  if (const auto* const request =
+          is_client(from) ? cluster_.find_request(envelope->mid.value_or("")) : nullptr;
+      request && !cluster_.running(to))
+    narrate({.text = fmt::format("{} does not receive {}", number_of(to), describe_request(*request)),
+             .reason = "it is down, and a client that gets no reply must try another replica (section 8)"});
   if (is_client(from))
     return log_event(
         fmt::format("client -> {}  {} {}", format_id(to), envelope->type, envelope->mid.value_or("")));
@@ -126,6 +133,7 @@ std::vector<std::uint64_t> runner::find_required(const message_filter& filter, b
 
 runner::held_message runner::take(std::uint64_t number) {
   decoded_.erase(number);
+  message_reasons_.erase(number);
   return cluster_.network().take(number);
 }
 
@@ -171,7 +179,7 @@ void runner::deliver_until_quiescent(const message_filter& filter, bool backward
       return;
     const auto number = backwards ? found.back() : found.front();
     if (number > end_of_wave) {
-      mark_moment();
+      end_round(true);
       end_of_wave = found.back();
     }
     deliver_message(take(number));

@@ -48,7 +48,7 @@ void runner::narrate(narration event) {
   event.time = cluster_.now() - actors::virtual_epoch;
   if (!narrated_differences_.insert(event.difference).second)
     event.difference = {};
-  unshown_event_at_ = std::min(unshown_event_at_, cluster_.now());
+  has_unshown_event_ = true;
   options_.narrator(event);
 }
 
@@ -152,16 +152,21 @@ void runner::narrate_reply(replica_id from, const tracked_request& request, cons
 
 // ---- moments
 
-/// Reports a moment within the current statement, unless nothing has happened since the last one.
-void runner::mark_moment(std::string shortened_statement) {
-  if (cluster_.steps() != shown_steps_ || shortened_statement.starts_with("step"))
-    report_moment(
-        {.line = current_line_, .is_end = false, .shortened_statement = std::move(shortened_statement)});
+/// Ends a round of the current statement, unless no core has taken a step in it. The rounds do not depend on
+/// the narration, because a drill must run alike without one.
+/// @param is_shown  whether the state after this round is a moment
+void runner::end_round(bool is_shown) {
+  if (std::exchange(current_.steps_before, cluster_.steps()) == cluster_.steps())
+    return;
+  const auto& stmt = *current_.stmt;
+  if (++current_.rounds == stmt.max_rounds)
+    throw rounds_exhausted{};
+  if (is_shown && options_.on_moment)
+    report_moment({stmt.line, false, first_rounds_of(stmt, current_.rounds)});
 }
 
 void runner::report_moment(const moment& reached) {
-  shown_steps_ = cluster_.steps();
-  unshown_event_at_ = never;
+  has_unshown_event_ = false;
   if (!options_.on_moment)
     return;
   if (reached.is_end)

@@ -210,8 +210,12 @@ struct statement {
   std::size_t line = 0; ///< from 1
   std::string text;     ///< source text
   drills::action action;
-  bool names_leader = false; ///< `action` is then valid only as `with_leader` returns it
+  bool names_leader = false;    ///< `action` is then valid only as `with_leader` returns it
+  std::uint64_t max_rounds = 0; ///< the N of `first N rounds of`; 0 if the statement runs to its end
 };
+
+/// Returns the text of a statement that does the first rounds of this one.
+std::string first_rounds_of(const statement& stmt, std::uint64_t rounds);
 
 /// Returns the action of a statement in which `leader` stands for this replica. Throws parse_error.
 action with_leader(const statement& stmt, std::size_t replicas, replica_id leader);

@@ -130,6 +130,17 @@ action read_put(reader& in) {
   return read_request({"SET", key, in.text("a value")}, in);
 }
 
+action read_action(const std::string& name, reader& in);
+
+/// `first 2 rounds of elect 3`
+action read_first_rounds(reader& in) {
+  in.read_round_limit();
+  const auto name = in.word("a statement");
+  if (name == "first" || name == "expect")
+    in.throw_error(fmt::format("{} has no rounds", quote(name)));
+  return read_action(name, in);
+}
+
 constexpr std::array keywords{
     keyword{"add", read_add},
     keyword{"advance", read_advance},
@@ -143,6 +154,7 @@ constexpr std::array keywords{
     keyword{"duplicate", [](reader& in) -> action { return duplicate{in.read_filter()}; }},
     keyword{"elect", read_elect},
     keyword{"expect", read_expectation},
+    keyword{"first", read_first_rounds},
     keyword{"get",
             [](reader& in) {
               return read_request({"GET", in.text("a key")}, in);
@@ -211,7 +223,7 @@ void parser::parse_line(std::string_view line) {
     in.throw_error(fmt::format("{} before \"start N replicas\"", quote(keyword)));
   else if (!parse_setup_line(keyword, in))
     check_names(drill_.statements.emplace_back(
-        statement{line_, trimmed(line), read_action(keyword, in), in.has_read_leader()}));
+        statement{line_, trimmed(line), read_action(keyword, in), in.has_read_leader(), in.max_rounds()}));
   in.finish();
 }
 
@@ -331,6 +343,13 @@ replica_id reader::replica() {
   return {static_cast<std::uint16_t>(value - 1)};
 }
 
+void reader::read_round_limit() {
+  max_rounds_ = number("a number of rounds", 1, UINT64_MAX);
+  if (!accept("round"))
+    require("rounds");
+  require("of");
+}
+
 std::vector<replica_id> reader::replicas() {
   if (accept("all"))
     return all_replicas();
@@ -407,6 +426,11 @@ parsed_drill parse(std::string_view text, const std::string& file_name) {
 action with_leader(const statement& stmt, std::size_t replicas, replica_id leader) {
   reader in(stmt.text, {"line", stmt.line}, replicas, leader);
   return read_action(in.word("a statement"), in);
+}
+
+std::string first_rounds_of(const statement& stmt, std::uint64_t rounds) {
+  const auto whole = stmt.max_rounds == 0 ? stmt.text : trimmed(stmt.text.substr(stmt.text.find("of") + 2));
+  return fmt::format("first {} round{} of {}", rounds, rounds == 1 ? "" : "s", whole);
 }
 
 parsed_drill load(const std::string& path) { return parse(read_file(path), path); }

@@ -16,6 +16,10 @@ class reader : public token_stream {
   /// Parses a replica number, from 1, or `leader`.
   replica_id replica();
   bool has_read_leader() const { return has_read_leader_; }
+  /// Parses the rest of `first N rounds of`.
+  void read_round_limit();
+  /// Returns that N, or 0.
+  std::uint64_t max_rounds() const { return max_rounds_; }
   /// Parses numbers, ranges such as `2..4`, or `all`. The result is non-empty, sorted and unique.
   std::vector<replica_id> replicas();
   std::vector<replica_id> all_replicas() const;
@@ -28,6 +32,7 @@ class reader : public token_stream {
   std::size_t replicas_;
   replica_id leader_; ///< `no_replica` until the statement runs
   bool has_read_leader_ = false;
+  std::uint64_t max_rounds_ = 0;
 };
 
 /// Builds a drill line by line. The functions throw parse_error, after which the parser is unusable.

@@ -40,7 +40,7 @@ struct narration {
 struct moment {
   std::size_t line = 0; ///< of the statement; 0 for the first
   bool is_end = true;   ///< of that statement
-  /// Within a statement: another one that would end at this moment, or at this time. Empty if there is none.
+  /// Within a statement: another one that ends in exactly this state.
   std::string shortened_statement = {};
 };
 

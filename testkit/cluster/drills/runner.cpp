@@ -101,7 +101,7 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   if (options_.logger)
     options_.logger(label);
   cluster_.trace_note("statement", label);
-  current_line_ = stmt.line;
+  current_ = {&stmt, 0, cluster_.steps(), false};
   const bool is_action = !stmt.text.starts_with("expect");
   if (is_action) {
     rejections_.clear();
@@ -109,6 +109,8 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   }
   try {
     std::visit([this](const auto& step) { execute(step); }, resolve_leader(stmt));
+  } catch (const rounds_exhausted&) {
+    log_event("the rest of the statement is left out");
   } catch (mismatch& error) {
     return make_failure(stmt, std::move(error));
   } catch (const usage_error& error) {
@@ -116,6 +118,7 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   } catch (const parse_error& error) {
     return make_failure(stmt, {"a valid statement", error.what()});
   }
+  current_ = {};
   narrate_processes();
   if (is_action)
     report_moment({.line = stmt.line});
@@ -131,8 +134,7 @@ action runner::resolve_leader(const statement& stmt) const {
   return with_leader(stmt, cluster_.ids().size(), *leader);
 }
 
-void runner::run_until(instant deadline, const std::function<bool()>& is_done, std::string_view verb) {
-  const auto start = cluster_.now();
+void runner::run_until(instant deadline, const std::function<bool()>& is_done) {
   cluster_.run_until(
       [&] {
         if (cluster_.steps() > options_.max_steps)
@@ -142,13 +144,8 @@ void runner::run_until(instant deadline, const std::function<bool()>& is_done, s
         if (is_done && is_done())
           return true;
         const auto next = cluster_.next_event_time();
-        if (unshown_event_at_ != never && next > cluster_.now() && next <= deadline)
-          mark_moment(
-              verb.empty()
-                  ? ""
-                  : fmt::format(
-                        "{} {} us", verb,
-                        std::chrono::ceil<std::chrono::microseconds>(cluster_.now() - start).count()));
+        if (next > cluster_.now() && next <= deadline)
+          end_round(has_unshown_event_);
         return false;
       },
       deadline);
@@ -317,36 +314,42 @@ void runner::execute(const fail_storage& step) {
   }
 }
 
-void runner::execute(const wait& step) { run_until(cluster_.now() + step.time, nullptr, "wait"); }
+void runner::execute(const wait& step) { run_until(cluster_.now() + step.time); }
 
+/// A message stays among the held ones until it arrives, so the statement can end after any round.
 void runner::run_with_deliveries(const std::function<void()>& work) {
-  auto& network = cluster_.network();
-  network.hold(false);
-  is_delivering_ = true;
+  current_.delivers = true;
   for (auto number : find({}, true))
-    cluster_.deliver(take(number), cluster_.now() + link_delay);
+    schedule_arrival(number);
   work();
-  network.hold(true, false);
-  // Let scheduled deliveries complete. Responses to them are held.
+  current_.delivers = false;
+  // Let scheduled deliveries complete. Responses to them stay in flight.
   run_until(cluster_.now() + link_delay);
-  is_delivering_ = false;
+}
+
+/// The message stays in flight if the current statement ends before its arrival.
+void runner::schedule_arrival(std::uint64_t number) {
+  cluster_.schedule_at(cluster_.now() + link_delay, [this, number, line = current_.stmt->line] {
+    if (current_.stmt && current_.stmt->line == line)
+      cluster_.deliver(take(number), cluster_.now());
+  });
 }
 
 void runner::execute(const run& step) {
-  run_with_deliveries([&] { run_until(cluster_.now() + step.time, nullptr, "run"); });
+  run_with_deliveries([&] { run_until(cluster_.now() + step.time); });
 }
 
 void runner::execute(const next_events& step) {
   for (std::uint64_t i = 0; i < step.count; ++i) {
     if (i > 0)
-      mark_moment(fmt::format("step {}", i));
+      report_moment({current_.stmt->line, false, fmt::format("step {}", i)});
     const auto& held = cluster_.network().held_view();
     const auto oldest =
         std::ranges::find_if(held, [this](const auto& message) { return is_reachable(message); });
     if (oldest != held.end()) {
-      const auto message = take(oldest->number);
+      const auto number = oldest->number;
       run_until(cluster_.now() + link_delay);
-      deliver_message(message);
+      deliver_message(take(number));
       continue;
     }
     for (const auto before = cluster_.steps(); cluster_.steps() == before;

@@ -46,6 +46,8 @@ class runner {
     std::string expected;
     std::string actual;
   };
+  /// Thrown after the last round of `first N rounds of`.
+  struct rounds_exhausted {};
   struct sent_message {
     replica_id from;
     replica_id to;
@@ -109,17 +111,16 @@ class runner {
   void narrate_processes();
   void narrate_reply(replica_id from, const tracked_request& request, const std::string& reply,
                      bool is_repeat);
-  void mark_moment(std::string shortened_statement = {});
+  void end_round(bool is_shown);
   void report_moment(const moment& reached);
 
   void log_event(const std::string& text) const;
   void on_step(replica_id id, const raft::effects& effects);
   action resolve_leader(const statement& stmt) const;
-  /// @param verb  of the statement that lets this time pass, if it has a duration
-  void run_until(instant deadline, const std::function<bool()>& is_done = nullptr,
-                 std::string_view verb = {});
+  void run_until(instant deadline, const std::function<bool()>& is_done = nullptr);
   void run_until_idle() { run_until(cluster_.now()); }
   void run_with_deliveries(const std::function<void()>& work);
+  void schedule_arrival(std::uint64_t number);
   void change_links(const cut& links, void (network_links::*change)(replica_id, replica_id));
   std::string describe_request(const tracked_request& request) const;
   std::set<std::string> written_keys() const;
@@ -128,6 +129,7 @@ class runner {
   std::set<std::string> revivable_mids();
   std::multiset<std::string> mids_in_logs();
   void note_lost_requests();
+  bool is_at_router(const std::string& mid, replica_id id) const;
   void write_requests(json::json_writer& out);
   void fire_election_timeout(replica_id id);
   void expire_stickiness(replica_id id);
@@ -156,10 +158,14 @@ class runner {
   /// Why a message was sent: first by its sender, receiver and fields, and then by its number.
   std::map<std::tuple<replica_id, replica_id, std::string>, std::string> unsent_reasons_;
   std::map<std::uint64_t, std::string> message_reasons_;
-  std::size_t current_line_ = 0;
-  bool is_delivering_ = false;       ///< messages travel by themselves, and so are not among the held ones
-  std::uint64_t shown_steps_ = 0;    ///< of all cores, at the last moment
-  instant unshown_event_at_ = never; ///< the time of the first event since then
+  /// The statement that is running.
+  struct {
+    const statement* stmt = nullptr;
+    std::uint64_t rounds = 0;       ///< that have ended
+    std::uint64_t steps_before = 0; ///< of all cores, when the current round began
+    bool delivers = false;          ///< each new message is scheduled to arrive
+  } current_;
+  bool has_unshown_event_ = false; ///< since the last moment
   /// The requests that a router has got and not answered, by MID and replica, with that one's incarnation.
   std::map<std::pair<std::string, replica_id>, std::uint64_t> unanswered_;
   std::set<std::string> logged_mids_; ///< that the narrator has seen in a log

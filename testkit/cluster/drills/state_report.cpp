@@ -219,11 +219,17 @@ void runner::write_replica(json::json_writer& out, replica_id id) {
   out.member("cut_to", unreachable);
 }
 
+/// Whether the replica has received the request, and has neither answered it nor crashed since.
+bool runner::is_at_router(const std::string& mid, replica_id id) const {
+  const auto found = unanswered_.find({mid, id});
+  return found != unanswered_.end() && cluster_.running(id) && cluster_.incarnation(id) == found->second;
+}
+
 /// The requests that could still be committed, although no log has them and no client sends them again.
 std::set<std::string> runner::revivable_mids() {
   std::set<std::string> mids;
   for (const auto& [key, incarnation] : unanswered_) // a router proposes it again if its replica is elected
-    if (cluster_.running(key.second) && cluster_.incarnation(key.second) == incarnation)
+    if (is_at_router(key.first, key.second))
       mids.insert(key.first);
   const auto add_entries_of = [&](const std::vector<held_message>& messages) {
     for (const auto& message : messages)
@@ -239,7 +245,7 @@ std::set<std::string> runner::revivable_mids() {
     return cluster_.running(id) &&
            (cluster_.paused(id) || cluster_.core(id).stored_index() < cluster_.core(id).log().last_index());
   };
-  if (is_delivering_ || std::ranges::any_of(cluster_.ids(), may_hide_entries))
+  if (std::ranges::any_of(cluster_.ids(), may_hide_entries))
     mids.insert(logged_mids_.begin(), logged_mids_.end());
   return mids;
 }
@@ -296,6 +302,7 @@ void runner::write_requests(json::json_writer& out) {
     out.member("at", request.last_target == no_replica ? 0 : number_of(request.last_target));
     out.member("reply", replies.empty() ? "" : printable(replies.back()));
     out.member("replier", replies.empty() ? 0 : number_of(repliers_[request.mid]));
+    out.member("is_pending", is_at_router(request.mid, request.last_target));
     out.member("was_logged", logged_mids_.contains(request.mid));
     out.member("may_return", revivable.contains(request.mid) && !lost_mids_.contains(request.mid));
     out.member("is_write", request.command[0] != "GET");
