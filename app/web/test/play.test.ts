@@ -7,45 +7,13 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text as readAll } from "node:stream/consumers";
-import { after, before, test } from "node:test";
-import type { Browser, Page } from "playwright-core";
+import { test } from "node:test";
 import { merged } from "../src/play/panels";
-import { stagesOf } from "../src/play/text";
-import { isInSight, openBrowser, openPage, text } from "./browser";
+import { stagesOf } from "../src/play/lesson";
+import { isInSight, openPage, text } from "./browser";
 import { withMouse } from "./mouse";
+import { browser, drillOf, leaders, load, pageTest, program, save } from "./play_suite";
 import { click, lessons, screen, settle, simulator, startLesson, startPlayground, type } from "./playground";
-
-let browser: Browser;
-let program: Awaited<ReturnType<typeof startPlayground>>;
-
-before(async () => void ([browser, program] = await Promise.all([openBrowser(), startPlayground()])));
-after(() => Promise.all([browser.close(), program.stop()]));
-
-function pageTest(name: string, body: (page: Page) => Promise<void>): void {
-  test(name, async () => {
-    const { page, errors, requests } = await openPage(browser, program.url, screen);
-    await body(page);
-    assert.deepEqual(errors.filter((error) => !error.includes("status of 422")), []); // a statement that cannot run
-    assert.deepEqual(requests.filter((url) => !url.includes(program.url)), []);
-    await page.close();
-  });
-}
-
-const drillOf = (page: Page) => page.inputValue("#text");
-const leaders = (page: Page) => page.locator(".replica.leader .number").allTextContents();
-
-async function load(page: Page, drill: string): Promise<void> {
-  await page.fill("#text", drill);
-  await click(page, "#reload");
-  assert.ok(await page.isHidden("#error"), await text(page, "#error"));
-}
-
-async function save(page: Page): Promise<string> {
-  const [download] = await Promise.all([page.waitForEvent("download"), click(page, "#save")]);
-  const { status, stdout, stderr } = spawnSync(simulator, ["drill", await download.path()], { encoding: "utf8" });
-  assert.equal(status, 0, stdout + stderr);
-  return readFileSync(await download.path(), "utf8");
-}
 
 pageTest("a value survives a failover", async (page) => {
   await page.selectOption("#speed", "250");
@@ -365,10 +333,11 @@ test("an exported file plays the lessons, or a drill, without the program or a n
   await page.press("#slider", "Home");
   await settle(page);
   assert.match(await text(page, "#caption"), /\(1\/8\)/);
-  assert.deepEqual([errors, requests], [[], [page.url()]]);
+  assert.deepEqual([errors, requests], [[], [page.url().split("#")[0]]]);
 
   writeFileSync(join(folder, "own.txt"), '# </script>\r\nstart 3 replicas\nput x="</script><img src=x>"');
   const own = await open(join(folder, "own.txt"));
+  await click(own.page, "#next");
   assert.match(await text(own.page, "#logs"), /<img src=x>/);
   assert.deepEqual([own.errors, await own.page.locator("img").count()], [[], 0]);
 });

@@ -47,6 +47,8 @@ export interface ClientRequest {
   at: number;
   reply: string;
   replier: number;
+  /** Whether the replica `at` has received it, and has neither answered nor crashed since. */
+  is_pending: boolean;
   was_logged: boolean;
   /** Whether it could be committed even if no log has it, and its client does not send it again. */
   may_return: boolean;
@@ -71,7 +73,7 @@ export interface Frame {
   violations: string[];
   /** Whether a statement ends at this moment. */
   is_end: boolean;
-  /** Within a statement: another one that would end here. Empty if there is none. */
+  /** Within a statement: another one that ends in exactly this state. Otherwise it is empty. */
   shortened_statement: string;
 }
 
@@ -101,6 +103,8 @@ export interface Film {
 
 export interface Choice {
   replica: number;
+  /** Whether the user has chosen that replica, and has not gone on with a lesson since. */
+  is_deliberate: boolean;
   message: number;
 }
 
@@ -120,6 +124,11 @@ export function toggleLink(a: Replica, b: Replica): string {
 
 /** The leader of the highest term. */
 export const leaderOf = ({ replicas }: Frame): Replica | undefined => replicas.filter((replica) => replica.role === "leader").sort((a, b) => b.term - a.term)[0];
+
+/** The replica to which Put and Get go: the chosen one or, if that is down, the leader or any other that runs. */
+export function targetOf(frame: Frame, choice: Choice): number {
+  return [frame.replicas[choice.replica - 1], leaderOf(frame), ...frame.replicas].find((replica) => replica && replica.role !== "down")?.number ?? choice.replica;
+}
 
 /** The statement that ends a replica's election timeout. Once no leader reaches a majority, real time would also end
  * the stickiness of the others, so `campaign` does that. Beside a working leader, they stick to it. */

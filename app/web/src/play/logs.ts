@@ -35,7 +35,7 @@ function drawLog(replica: Replica, progress: { next: number; match: number } | u
 export function drawLogs(frame: Frame, choice: Choice): void {
   const { replicas } = frame;
   const table = find("#logs");
-  const leader = replicas[choice.replica - 1].followers ? replicas[choice.replica - 1] : leaderOf(frame);
+  const leader = choice.is_deliberate && replicas[choice.replica - 1].followers ? replicas[choice.replica - 1] : leaderOf(frame);
   const hasValues = replicas.some((replica) => replica.values.length > 0);
   const rem = parseFloat(getComputedStyle(document.documentElement).fontSize);
   const room = table.clientWidth / rem - widths.number - 3 * widths.index - (hasValues ? widths.values : 0) - 0.5;

@@ -2,9 +2,12 @@
 
 import { find } from "../ui/dom";
 import { onThemeChange } from "../ui/theme";
+import { readAddress } from "./address";
+import { titleOf } from "./lesson";
 import { editor, input, Playground } from "./playground";
+import { trackPresses } from "./presses";
 import { findSource } from "./source";
-import { newCluster, stagesOf, titleOf } from "./text";
+import { newCluster } from "./text";
 
 const source = findSource();
 const playground = new Playground(source);
@@ -14,13 +17,15 @@ const isLive = !source.isRecording;
 function bindButtons(): void {
   const on = (id: string, type: string, action: () => Promise<unknown> | undefined) => find(`#${id}`).addEventListener(type, () => void playground.enqueue(action));
   on("back", "click", () => playground.back());
+  on("redo", "click", () => playground.redo());
+  on("next-lesson", "click", () => playground.startFollowingLesson());
   on("step", "click", () => (playground.pause(), playground.step()));
   on("next", "click", () => playground.next());
   find("#wait").addEventListener("click", () => playground.run("wait 400 ms"));
   find("#run").addEventListener("click", () => playground.run("run 3 s"));
   for (const id of ["put", "get"]) find(`#${id}`).addEventListener("click", () => playground.request(id === "put"));
   on("show-timeline", "click", () => playground.toggleTimeline());
-  on("reload", "click", () => playground.load(editor.value));
+  on("reload", "click", () => playground.reload());
   on("save", "click", () => playground.save());
   let wanted = 0; // of all the positions through which the slider was dragged, only the last is drawn
   find("#slider").addEventListener("input", () => {
@@ -32,10 +37,9 @@ function bindButtons(): void {
   find("#start").addEventListener("change", () => {
     const text = input("start").value;
     playground.pause();
-    input("start").value = ""; // so that the same one can be chosen again
-    input("start").blur(); // or the arrow keys would choose another
-    if (text) void playground.enqueue(() => playground.load(text));
+    if (text) void playground.enqueue(() => playground.start(text));
   });
+  find("#start").addEventListener("pointerdown", () => (input("start").value = "")); // so that the same one can be chosen again
   on("file", "change", async () => {
     const [file] = input("file").files!;
     input("file").value = "";
@@ -76,7 +80,7 @@ function bindStatements(): void {
 }
 
 function bindKeys(): void {
-  const buttons: Record<string, string> = { b: "back", s: "step", p: "play", n: "next", "?": "show-help", arrowleft: "back", pageup: "back", ...(isLive && { w: "wait", r: "run", t: "show-timeline" }) };
+  const buttons: Record<string, string> = { b: "back", s: "step", p: "play", n: "next", "?": "show-help", ...(isLive && { w: "wait", r: "run", t: "show-timeline" }) };
   addEventListener("keydown", (event) => {
     const { key, target, ctrlKey, metaKey, altKey } = event;
     if (key === "Enter" && target === editor && (ctrlKey || metaKey)) find("#reload").click();
@@ -84,18 +88,19 @@ function bindKeys(): void {
     const isSliderKey = target === input("slider") && key.length > 1;
     if (ctrlKey || metaKey || altKey || help.open || isSliderKey || (target as Element).matches("input:not(#slider), textarea")) return;
     if (/^[1-9]$/.test(key)) playground.choose({ replica: Number(key) });
-    const isInLesson = find("#caption b").textContent !== "" && !find("#next").textContent!.startsWith("Return");
-    const forward = isInLesson ? "next" : "step"; // a presenter's remote sends PageDown
-    const id = key === "ArrowRight" || key === "PageDown" ? forward : buttons[key.toLowerCase()];
-    if (id || (key.length === 1 && key !== " ")) event.preventDefault(); // or a menu with the focus chooses an option
+    if (key.toLowerCase() === "l") find("#start").focus();
+    const isForward = key === "ArrowRight" || key === "PageDown"; // a presenter's remote sends PageDown and PageUp
+    const isMove = isForward || key === "ArrowLeft" || key === "PageUp";
+    if (isMove) void playground.enqueue(() => (isForward ? playground.forward() : playground.back()));
+    const id = buttons[key.toLowerCase()];
+    if (id || isMove || (key.length === 1 && key !== " ")) event.preventDefault(); // or a menu with the focus chooses an option
     document.getElementById(id)?.click();
   });
 }
 
 async function start(): Promise<void> {
-  const linked = () => (isLive ? new URLSearchParams(location.hash.slice(1)).get("drill") : null);
   const { lessons, own } = await source.texts();
-  playground.lessons = [...lessons, own];
+  Object.assign(playground, { lessons, own });
   const clusters = [
     ...[3, 5, 7, 9].map((count) => new Option(`${count} new replicas`, newCluster(count))),
     new Option("5 that send one entry at a time, as in figure 8", newCluster(5, "set one_entry_per_append yes\n")),
@@ -103,16 +108,22 @@ async function start(): Promise<void> {
     new Option("3 voters, and 2 that can be added", newCluster(5, "voters 1 2 3\n")),
   ];
   find("#start").append(
-    ...lessons.map((lesson, i) => new Option(lessons.length > 1 ? `Lesson ${i + 1}: ${titleOf(lesson)}` : "From the start", stagesOf(lesson)[0])),
-    ...(own ? [new Option("Your drill, from its start", stagesOf(own)[0])] : []),
+    ...lessons.map((lesson, i) => new Option(lessons.length > 1 ? `Lesson ${i + 1}: ${titleOf(lesson)}` : "From the start", lesson)),
+    ...(own ? [new Option("Your drill, from its start", own)] : []),
     ...(isLive ? clusters : []),
   );
-  addEventListener("hashchange", () => void playground.enqueue(() => playground.open(linked() ?? editor.value)));
-  await playground.open(isLive ? (linked() ?? (own || newCluster(5))) : stagesOf(lessons[0])[0]);
+  const visit = () => {
+    const address = readAddress(lessons, !isLive);
+    const text = address.text ?? (isLive ? own || newCluster(5) : lessons[0]);
+    return lessons.includes(text) && address.moment === undefined ? playground.start(text) : playground.visit(text, address);
+  };
+  addEventListener("hashchange", () => void playground.enqueue(visit));
+  await visit();
 }
 
 document.body.classList.toggle("recording", !isLive);
 if (!isLive) document.title = "A recording · Troupe";
+trackPresses();
 bindButtons();
 bindStatements();
 bindKeys();

@@ -1,10 +1,11 @@
 // Draws the controls of a replica, the events, the list of messages and the clients' requests.
 
 import { element, find } from "../ui/dom";
-import { isRefusal, leaderOf, timeOut, toggleLink, typeOf, type Actions, type Choice, type ClientRequest, type Frame, type Message, type Narration } from "./frame";
+import { isRefusal, leaderOf, targetOf, timeOut, toggleLink, typeOf, type Actions, type Choice, type ClientRequest, type Frame, type Message, type Narration } from "./frame";
+import { singleClick } from "./presses";
 
 /** @param id  lets the button keep the focus when it is drawn again */
-function button(id: string, label: string, press: () => void, properties: Partial<HTMLButtonElement> = {}): HTMLButtonElement {
+function button(id: string, label: string, press: (event: MouseEvent) => void, properties: Partial<HTMLButtonElement> = {}): HTMLButtonElement {
   return Object.assign(element("button", "", label), { id, onclick: press }, properties);
 }
 
@@ -16,12 +17,12 @@ function holding<T extends HTMLElement>(parent: T, ...children: (Node | string)[
 function drawControls(frame: Frame, choice: Choice, actions: Actions): void {
   const replica = frame.replicas[choice.replica - 1];
   const { number, role, is_paused } = replica;
-  const offer = (id: string, label: string, statement: string, properties = {}) => button(id, label, () => actions.run(statement), { title: statement, ...properties });
+  const offer = (id: string, label: string, statement: string, properties = {}) => button(id, label, singleClick(() => actions.run(statement)), { title: statement, ...properties });
   const isDown = role === "down";
   find("#chosen").textContent = `Replica ${number}${replica.vote ? `, voted for ${replica.vote}` : ""}`;
   find("#values").textContent = replica.values.join(" ").length > 9 ? `Values at ${number}: ${replica.values.join(" ")}` : ""; // too long for their column
-  find("#put").textContent = `Put at ${number}`;
-  find("#get").textContent = `Get at ${number}`;
+  find("#put").textContent = `Put at ${targetOf(frame, choice)}`;
+  find("#get").textContent = `Get at ${targetOf(frame, choice)}`;
   find("#process").replaceChildren(
     isDown ? offer("power", "Restart", `restart ${number}`) : offer("power", "Crash", `crash ${number}`),
     is_paused ? offer("pause", "Resume", `resume ${number}`) : offer("pause", "Pause", `pause ${number}`, { disabled: isDown }),
@@ -77,6 +78,14 @@ function drawMessages(frame: Frame, choice: Choice, actions: Actions): void {
     return isChosen ? [row, messageDetails(message)] : [row];
   }));
   document.querySelector("#fields")?.scrollIntoView({ block: "nearest" });
+}
+
+/** Why the replica that was asked has not answered. Empty if it has, or if the request has got into a log. */
+function silenceOf({ at, reply, is_pending, was_logged }: ClientRequest, { replicas }: Frame): string {
+  if (at === 0 || was_logged || (reply !== "" && reply !== `redirect to ${at}`)) return "";
+  if (!is_pending) return `${at} will not answer: it was down, or has crashed since`;
+  if (replicas[at - 1].is_paused) return `${at} is paused`;
+  return replicas[at - 1].role === "leader" ? `${at} must first make sure that it still leads, and that it has applied all committed entries` : `${at} waits until it knows a working leader`;
 }
 
 /** Says only what no later event can contradict, unless the client sends the request again. */
@@ -142,7 +151,7 @@ function drawRequests(frame: Frame, actions: Actions): void {
     const answer = canFollow
       ? button(`follow-${position}`, reply, () => actions.run(`client ${client} retries at ${target}`), { className: "follow", title: "Follow the redirect" })
       : reply === "" || Number(target) === at ? "no reply" : reply.replace(/ $/, " (no value)") + (replier === at ? "" : `, from ${replier}`);
-    return holding(element("li"), element("span", "", `${client && `${client}: `}${text}${at ? ` at ${at}` : ""}`), holding(element("b"), answer), element("p", "hint", fateOf(request, frame)));
+    return holding(element("li"), element("span", "", `${client && `${client}: `}${text}${at ? ` at ${at}` : ""}`), holding(element("b"), answer), element("p", "hint", [fateOf(request, frame), silenceOf(request, frame)].filter(Boolean).join(". ")));
   }));
 }
 

@@ -2,6 +2,7 @@
 
 import { find } from "../ui/dom";
 import { isRefusal, toggleLink, typeOf, type Actions, type Choice, type Frame, type Message, type Replica } from "./frame";
+import { singleClick } from "./presses";
 
 type Point = [number, number];
 
@@ -52,7 +53,7 @@ export class Ring {
   private drawLink(a: Replica, b: Replica): void {
     const group = shape(this.root, "g", { class: "link" });
     shape(group, "title", {}, toggleLink(a, b));
-    group.addEventListener("click", () => this.actions.run(toggleLink(a, b)));
+    group.addEventListener("click", singleClick(() => this.actions.run(toggleLink(a, b))));
     const middle = between(this.centres[a.number - 1], this.centres[b.number - 1], 0.5);
     const isCovered = this.centres.some((centre) => distance(middle, centre) < replicaRadius * this.scale + 4);
     const [x2, y2] = between(middle, [0, 0], isCovered ? 0.15 : 0); // so that it passes the replica between them
