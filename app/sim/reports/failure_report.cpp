@@ -26,10 +26,13 @@ constexpr std::size_t last_error_lines = 20;
 constexpr std::size_t max_stack_lines = 2'000;
 constexpr std::size_t max_schedule_lines = 30;
 
-/// The figures that the course grades, with their tiers, and then what explains them.
+/// The figures that the course grades, with their tiers, and then what explains them. The tiers of a failed
+/// run are left out, because they are the worst whatever its figures are.
 std::vector<std::string> grade_lines(const run_result& run) {
   const auto tier = [&](std::size_t metric) {
-    return run.verdict.tiers ? fmt::format(" (tier {})", run.verdict.tiers->at(metric)) : "";
+    return run.verdict.tiers && run.verdict.passed()
+               ? fmt::format(" (tier {})", run.verdict.tiers->at(metric))
+               : "";
   };
   std::vector lines{fmt::format(
       "{}{}, {}{}, {}{}, median latency {}{}", app::pluralize(run.stats.total_msgs, "message"), tier(0),
@@ -277,9 +280,11 @@ std::string report_failure(const process_outcome& outcome, const trace::header& 
 run_page write_run_page(const process_outcome& outcome, const trace::header& header, const std::string& stem,
                         const std::vector<illustrated_finding>& findings, bool writes_output) {
   const auto& failure = outcome.result.stats.first_failure;
-  const auto trace = trace_of(
-      outcome, header, failure ? *failure : as_failure(findings.front().finding, outcome.recording.start()),
-      findings);
+  auto verdict = failure;
+  for (const auto& [found, code] : findings)
+    if (!verdict && is_violation(found.broken)) // mere advice leaves a run that has passed as it is
+      verdict = as_failure(found, outcome.recording.start());
+  const auto trace = trace_of(outcome, header, verdict, findings);
   run_page page{.last_events = trace.last_events};
   page.files = try_to_write("page", stem + ".html", [&](const std::string& path) {
     write_html_report(trace.text, stem, path, trace.notes);
