@@ -206,8 +206,9 @@ void write_tables(std::ostream& out, const std::string& header, const tables& da
   write_script(out, "trace", bytes);
 }
 
-/// Writes one line per record: the content, the Raft state changes and a sentence for each decision, with
-/// tabs between them. Compact JSON contains no tabs or newlines, and the page replaces ids with names.
+/// Writes one line per record: the content, the Raft state changes and each decision, with tabs between them.
+/// A decision has the names of its act and its reason, and a sentence. Compact JSON contains no tabs or
+/// newlines, and the page replaces ids with names.
 void write_contents(std::ostream& out, const trace::timeline& timeline) {
   std::string chunk;
   const auto& records = timeline.records();
@@ -215,8 +216,10 @@ void write_contents(std::ostream& out, const trace::timeline& timeline) {
     chunk += records[i].content;
     chunk += '\t';
     chunk += records[i].raft;
-    for (const auto& sentence : trace::describe_decisions(records[i]))
-      chunk += '\t' + sentence;
+    for (std::size_t count = 0; const auto& sentence : trace::describe_decisions(records[i])) {
+      const auto& made = records[i].decisions[count++];
+      chunk += fmt::format("\t{} {} {}", trace::name_of(made.what), trace::name_of(made.why.kind), sentence);
+    }
     chunk += '\n';
     if ((i + 1) % records_per_chunk != 0 && i + 1 != records.size())
       continue;

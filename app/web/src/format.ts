@@ -24,9 +24,14 @@ export function abbreviate(text: string, length = 9): string {
   return text.length > length ? `${text.slice(0, length - 1)}…` : text;
 }
 
-/** The names of a cluster's nodes tend to differ at the end. */
-export function shortName(name: string, length: number): string {
-  return name.length > length ? `…${name.slice(1 - length)}` : name;
+/** Cuts the long names to a part that tells them apart. That tends to be their end. */
+export function shortNames(names: string[], length: number): string[] {
+  const partFrom = (start: number) => (name: string) =>
+    start === 0 ? abbreviate(name, length) : start + length > name.length ? `…${name.slice(1 - length)}` : `…${name.slice(start, start + length - 2)}…`;
+  const starts = [Infinity, ...Array(Math.max(0, ...names.map((name) => name.length))).keys()];
+  const numbered = (name: string, i: number) => `${abbreviate(name, length - String(i + 1).length)}${i + 1}`;
+  const shortened = (cut: typeof numbered) => names.map((name, i) => (name.length <= length ? name : cut(name, i)));
+  return shortened(starts.map(partFrom).find((cut) => new Set(shortened(cut)).size === names.length) ?? numbered);
 }
 
 /** Indents JSON without parsing it, so that a truncated message is indented too, and large numbers stay exact. */

@@ -3,7 +3,10 @@
 import { elections, faults, unanswered, withNeighbours, type Bookmark } from "./model/bookmarks";
 import type { AxisKind } from "./model/axis";
 import { firstViolation } from "./model/failure";
-import { focusOn, type Focus } from "./model/focus";
+import { focusOn } from "./model/focus";
+import type { Operation } from "./model/operations";
+import { parseQuery, soughtAmong } from "./model/query";
+import { requestsIn, slowestRequests, slowView } from "./model/requests";
 import { Trace } from "./model/trace";
 import { bestViews, latestView, readableRange, type NamedView } from "./model/views";
 import { abbreviate, formatTime, formatRoughDuration } from "./format";
@@ -20,7 +23,7 @@ import { drawLanes, rowAt } from "./ui/lanes";
 import { Overview } from "./ui/overview";
 import { Player } from "./ui/player";
 import { Plots } from "./ui/plots";
-import { Timeline } from "./ui/timeline";
+import { Timeline, type Scene } from "./ui/timeline";
 import { renderStatements } from "./ui/statements";
 import { StatePanel } from "./ui/states";
 import { operationAt, summaryOf } from "./ui/operations";
@@ -33,11 +36,12 @@ const gutterWidth = 76;
 async function main(): Promise<void> {
   const trace = await Trace.read((name) => document.getElementById(name)!.textContent!);
   const violation = firstViolation(trace);
-  const views = bestViews(trace, violation);
+  const slowest = slowestRequests(trace);
+  const views = [...bestViews(trace, violation), ...slowest.slice(0, 1).map((op) => slowView(trace, op))];
   // On virtual time, handling a message takes no time. Between foreign replicas, it is mostly the order that matters.
   const bestAxis: AxisKind = trace.isForeign || trace.header.files[0]?.mode === "virtual" ? "events" : "time";
   const store = new ViewStore({
-    axis: "time", from: trace.first, to: trace.last, cursor: violation?.time ?? trace.last, selected: -1, expanded: new Set(), query: "",
+    axis: "time", from: trace.first, to: trace.last, cursor: violation?.time ?? trace.last, selected: -1, request: -1, expanded: new Set(), query: "",
   });
   document.body.classList.toggle("foreign", trace.isForeign);
   renderLegend(find("#legend"), trace, readTheme()); // must come first: the lanes take the remaining height
@@ -45,19 +49,23 @@ async function main(): Promise<void> {
   const idOf = (row: number) => trace.row(row).id;
   const rowOf = (id: number) => trace.rowOfId(id);
 
-  const select = (row: number) => {
-    if (row < 0) return store.set({ selected: -1 });
-    store.set({ selected: row, cursor: trace.begin[row] });
-    timeline.reveal(trace.begin[row]);
+  const select = (row: number, request?: Operation) => {
+    if (row >= 0 && !request) void chooseInBatch(trace, store, row, focus.operation);
+    store.set({ selected: row, request: request?.number ?? -1 });
+    if (row < 0) return;
+    store.set({ cursor: trace.begin[row] });
+    if (!request) timeline.reveal(trace.begin[row]);
   };
   const jumpTo = (bookmark: Bookmark, axis = store.current.axis) => {
-    store.set({ cursor: bookmark.time, selected: bookmark.row });
+    store.set({ cursor: bookmark.time, selected: bookmark.row, request: bookmark.request?.number ?? -1 });
     timeline.show(...timeline.frame(bookmark.range, axis), axis);
   };
   const showView = (view: NamedView) => {
     store.set({ expanded: view.expanded });
-    jumpTo(view, bestAxis);
+    jumpTo(view, view.axis ?? bestAxis);
   };
+  const showSlow = (request: Operation) => showView(slowView(trace, request));
+  const toSlow = (by: 1 | -1) => slowest.length > 0 && showSlow(slowest.at(Math.max(-1, slowest.indexOf(focus.operation!) + by) % slowest.length)!);
   const jumpToViolation = () => violation && showView(views[0]);
   renderHeader(trace, jumpToViolation);
   renderFindings(trace.header, (row) => {
@@ -66,7 +74,7 @@ async function main(): Promise<void> {
   });
 
   const markStatement = renderStatements(trace, (bookmark) => jumpTo(bookmark, bestAxis));
-  const details = new Details(trace, select, violation);
+  const details = new Details(trace, { select, showSlow }, violation, slowest);
   const searchBox = new SearchBox(trace, store, select);
   const gutter = new Gutter(find("#gutter"), trace, store);
   const overview = new Overview(trace, timeline, violation?.time ?? -1);
@@ -83,16 +91,18 @@ async function main(): Promise<void> {
   axisChoice.addEventListener("change", () => showAxis(axisChoice.value as AxisKind));
 
   let focus = focusOn(trace, -1);
+  let scene: Scene | undefined;
   let theme = timeline.theme;
   store.subscribe((view, changed) => {
     timeline.prepare(view, changed);
-    if (changed.has("selected")) {
-      focus = focusOn(trace, view.selected);
-      void details.draw(view.selected, focus);
+    const isNewSelection = changed.has("selected") || changed.has("request");
+    if (isNewSelection) focus = focusOn(trace, view.selected, trace.operations.all[view.request]);
+    if (isNewSelection || (view.selected < 0 && (changed.has("from") || changed.has("to")))) void details.draw(view, focus);
+    if (isNewSelection) {
       find("#announcement").textContent = view.selected >= 0 ? `${titleOf(trace.row(view.selected))} at ${formatTime(trace.begin[view.selected])}` : "";
     }
     if (changed.has("expanded") || changed.has("axis")) gutter.draw(timeline.layout);
-    const scene = timeline.scene(view, focus);
+    scene = timeline.scene(view, focus);
     find("#too-many").hidden = !drawLanes(scene, searchBox.matches);
     timeline.element.textContent = scene.labels.texts.join("\n");
     axisChoice.value = view.axis;
@@ -145,7 +155,11 @@ async function main(): Promise<void> {
     timeline.show(...readableRange(trace, centre, [from, to]));
   });
 
-  listenToPointer(trace, store, timeline, select, () => focus);
+  // The address lags behind the view, and stands still during playback.
+  const copyLink = () => void copy(new URL(toFragment(store.current, idOf), location.href).href, find("#link"));
+  find("#link").addEventListener("click", copyLink);
+
+  listenToPointer(trace, store, timeline, select, () => scene);
   const stepBy = (by: 1 | -1) => {
     const { selected, cursor } = store.current;
     const row = selected >= 0 ? selected + by : by > 0 ? trace.rowAt(cursor) + 1 : trace.rowAt(cursor);
@@ -166,13 +180,14 @@ async function main(): Promise<void> {
     { keys: ["e", "E"], label: "next and previous election", action: (e) => toElection(e.key === "e" ? 1 : -1) },
     { keys: ["f", "F"], label: "next and previous fault", action: (e) => toFault(e.key === "f" ? 1 : -1) },
     { keys: ["u", "U"], label: "next and previous request without a reply", action: (e) => toUnanswered(e.key === "u" ? 1 : -1) },
+    { keys: ["s", "S"], label: "next and previous of the slowest requests", action: (e) => void toSlow(e.key === "s" ? 1 : -1) },
     { keys: ["v"], label: "go to the failure", action: () => void jumpToViolation() },
     { keys: ["/"], label: "search", action: () => searchBox.focus() },
     { keys: ["n", "N"], label: "next and previous match", action: (e) => searchBox.step(e.key === "n" ? 1 : -1) },
     { keys: ["1", "2", "3", "4", "5", "6", "7", "8", "9"], label: "expand or collapse a replica", action: (e) => Number(e.key) <= trace.replicas.length && gutter.toggle(Number(e.key) - 1) },
     { keys: ["a"], label: "expand or collapse all", action: () => store.set({ expanded: store.current.expanded.size > 0 || trace.isForeign ? new Set() : new Set(trace.replicas.keys()) }) },
     { keys: ["[", "]"], label: "scroll to older and newer log entries", action: (e) => { panel.shift(e.key === "[" ? 10 : -10); store.refresh(); } },
-    { keys: ["l"], label: "copy a link to this view", action: () => void copy(location.href, find("#link")) },
+    { keys: ["l"], label: "copy a link to this view", action: copyLink },
     { keys: ["t"], label: "toggle the theme", action: () => find("#theme").click() },
     { keys: ["Escape"], label: "clear the selection", action: () => select(-1) },
     { keys: ["?"], label: "show this help", action: () => help.showModal() },
@@ -187,21 +202,30 @@ async function main(): Promise<void> {
   document.body.dataset.ready = "true";
 }
 
-function listenToPointer(trace: Trace, store: ViewStore, timeline: Timeline, select: (row: number) => void, focus: () => Focus): void {
+/** Of several requests in one event, chooses the one that is searched for, or else the one that was shown before. */
+async function chooseInBatch(trace: Trace, store: ViewStore, row: number, before: Operation | undefined): Promise<void> {
+  const carried = requestsIn(trace, row, (await trace.contents(row)).content);
+  const wanted = carried.length > 1 ? (soughtAmong(trace, carried, parseQuery(store.current.query)) ?? carried.find((op) => op === before)) : undefined;
+  if (wanted && store.current.selected === row && store.current.request < 0) store.set({ request: wanted.number });
+}
+
+/** @param drawn  returns the scene that is on the screen */
+function listenToPointer(trace: Trace, store: ViewStore, timeline: Timeline, select: (row: number, request?: Operation) => void, drawn: () => Scene | undefined): void {
   const canvas = timeline.element;
   const tip = find("#tooltip");
   const hitTest = (event: MouseEvent) => {
     const { x, y } = timeline.timeAt(event);
-    const scene = timeline.scene(store.current, focus());
+    const scene = drawn();
+    if (!scene) return { row: -1, label: "" };
     const operation = operationAt(scene, x, y);
-    if (operation) return { row: operation.attempts[0]?.row ?? operation.linearizationRow, label: `${summaryOf(operation, 12)} from ${operation.client}` };
+    if (operation) return { row: operation.attempts[0]?.row ?? Math.max(0, trace.rowAt(operation.call)), operation, label: `${summaryOf(operation, 12)} from ${operation.client}` };
     const row = rowAt(scene, x, y);
     return { row, label: row < 0 ? "" : abbreviate(trace.noteOf(row), 100) || titleOf(trace.row(row)) };
   };
   canvas.addEventListener("click", (event) => {
-    const { row } = hitTest(event);
-    if (row >= 0) select(row);
-    else store.set({ cursor: timeline.timeAt(event).time, selected: -1 });
+    const { row, operation } = hitTest(event);
+    if (row >= 0) select(row, operation);
+    else store.set({ cursor: timeline.timeAt(event).time, selected: -1, request: -1 });
   });
   canvas.addEventListener("mousemove", (event) => {
     const { row, label } = hitTest(event);

@@ -9,6 +9,8 @@ export interface View {
   cursor: number;
   /** The selected row, or -1. */
   selected: number;
+  /** The number of the chosen request, or -1. The selected row may have several. */
+  request: number;
   /** Replicas whose lanes are expanded into their actors. */
   expanded: ReadonlySet<number>;
   query: string;
@@ -38,7 +40,7 @@ export class ViewStore {
 
   /** Schedules a full redraw. */
   refresh(): void {
-    for (const key of ["axis", "from", "to", "cursor", "selected", "expanded", "query"] as const) this.pending.add(key);
+    for (const key of ["axis", "from", "to", "cursor", "selected", "request", "expanded", "query"] as const) this.pending.add(key);
     this.scheduleFrame();
   }
 
@@ -70,6 +72,7 @@ export function toFragment(view: View, idOfRow: (row: number) => number): string
   params.set("at", seconds(view.cursor));
   if (view.axis !== "time") params.set("axis", view.axis);
   if (view.selected >= 0) params.set("event", String(idOfRow(view.selected)));
+  if (view.request >= 0) params.set("request", String(view.request));
   if (view.expanded.size > 0) params.set("expanded", [...view.expanded].sort((a, b) => a - b).join("."));
   if (view.query) params.set("find", view.query);
   return `#${params.toString()}`;
@@ -87,6 +90,7 @@ export function fromFragment(fragment: string, rowOfId: (id: number) => number):
   if (from !== undefined && to !== undefined && to > from) Object.assign(patch, { from, to, axis: params.get("axis") === "events" ? "events" : "time" });
   if (at !== undefined) patch.cursor = at;
   if (params.has("event")) patch.selected = rowOfId(Number(params.get("event")));
+  if (params.has("event")) patch.request = /^\d+$/.test(params.get("request") ?? "") ? Number(params.get("request")) : -1;
   if (params.has("expanded")) patch.expanded = new Set(params.get("expanded")!.split(".").filter(Boolean).map(Number));
   if (params.has("find")) patch.query = params.get("find")!;
   return patch;

@@ -85,7 +85,21 @@ test("the page of a finding opens on its evidence, and has the source lines", ()
     assert.match(await text(page, "#details .content"), /"type": "ok"/);
     assert.match((await page.textContent("#source pre"))!, /stored\[self\.majority\]/);
     assert.match(await text(page, "#grades"), /\d+ messages, \d+ failure/);
+    const [panel, message] = await Promise.all(["#panels", "#details .content"].map(async (id) => (await page.locator(id).boundingBox())!));
+    assert.ok(panel.height > 200 && message.y < laptop.height - 80, "the message has room");
+    assert.ok((await page.locator('select[aria-label="Faults"] option').count()) > 1, "the script's faults are known");
   });
+});
+
+test("mere advice is no broken rule, and a failed run's figures have no tiers", async () => {
+  const advice = pageOfFailure("test/app/replicas/variant.py", "diagnose --replica ./fails-while-leaderless --seed 1 --only partition-4");
+  await inspect({ url: advice }, async (page) => {
+    assert.match(await text(page, "#verdict"), /^\? passed, but see the findings/);
+    assert.equal(await text(page, "#views [aria-pressed=true]"), "Finding");
+    assert.match(await text(page, "#grades"), /latency \S+ ms \(tier \d\)/);
+  });
+  const { verdict, grades } = (await modelOf({ url: pageOfFailure("test/app/replicas/variant.py", "diagnose --replica ./two-crashes --seed 1 --only simple-1") })).header;
+  assert.deepEqual([verdict.state, /tier/.test(grades[0])], ["violation", false]);
 });
 
 test("a candidate that names itself in `leader` is drawn as a candidate", async () => {

@@ -186,9 +186,9 @@ test("election bookmarks include won and failed elections", async () => {
   assert.deepEqual(elections(trace).map((m) => [m.time, m.label]), [[2, "0000 failed election at term 1"], [4, "0000 is leader at term 2"]]);
 });
 
-test("a query combines words and fields, and rejects unknown fields", async () => {
+test("a query combines words and fields, and takes an unknown field for a word", async () => {
   assert.deepEqual(parseQuery(" type:vote_request term:3 Lost "), { words: ["lost"], type: "vote_request", term: "3" });
-  assert.throws(() => parseQuery("colour:red"), /unknown field "colour"/);
+  assert.deepEqual(parseQuery("user:1 key:user:2"), { words: ["user:1"], key: "user:2" });
   const trace = await buildTrace([
     { at: 1, replica: "0000", to: "raft", type: "received", inner: "vote_request" }, network(2, "0000", "0001", "lost"), { at: 3, replica: "0001", to: "raft", type: "raft_tick" },
   ]);
@@ -218,7 +218,7 @@ test("JSON is indented even if it is truncated, and its strings and numbers are 
 });
 
 test("a view round-trips through the URL fragment", () => {
-  const view = { axis: "events" as const, from: 1.5e9, to: 2.25e9, cursor: 2e9 + 123, selected: 4, expanded: new Set([2, 0]), query: "term:3 a&b" };
+  const view = { axis: "events" as const, from: 1.5e9, to: 2.25e9, cursor: 2e9 + 123, selected: 4, request: 7, expanded: new Set([2, 0]), query: "term:3 a&b" };
   const restored = fromFragment(toFragment(view, (row) => row + 100), (id) => id - 100);
   assert.deepEqual(restored, { ...view, expanded: new Set([0, 2]) });
   assert.deepEqual(fromFragment("#from=x&to=3", () => -1), {}, "invalid parameters are ignored");

@@ -41,6 +41,21 @@ export function runScenario(scenario: string, seed: number): Report {
   return makeReport(trace);
 }
 
+export function temporaryFile(name: string, text: string): string {
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, name), text);
+  return join(folder, name);
+}
+
+/** @param command  ends with the option that takes the trace's path */
+export function recordedReport(name: string, command: string): Report {
+  mkdirSync(folder, { recursive: true });
+  const [program, ...args] = command.split(" ");
+  const trace = join(folder, `${name}.jsonl`);
+  run(program, ...args, trace);
+  return makeReport(trace);
+}
+
 /** Runs the simulator in a new directory, and returns the URL of the last page that it leaves.
  * @param program  relative to the repository. It appears in the directory as the value of `--replica` */
 export function pageOfFailure(program: string, command: string): string {

@@ -1,7 +1,7 @@
 // Navigation targets: elections, faults and unanswered requests.
 
 import type { Fault } from "./faults";
-import { Outcome } from "./operations";
+import { Outcome, type Operation } from "./operations";
 import { lowerBound, upperBound } from "./sorted";
 import type { Trace } from "./trace";
 
@@ -13,6 +13,8 @@ export interface Bookmark {
   label: string;
   /** The times to show. */
   range: Range;
+  /** The request that it is about. Its row may have others. */
+  request?: Operation;
 }
 
 export interface Election extends Bookmark {
@@ -78,5 +80,5 @@ export function faults(trace: Trace): Bookmark[] {
 export function unanswered(trace: Trace): Bookmark[] {
   return trace.operations.all
     .filter((op) => op.outcome === Outcome.unanswered)
-    .map((op) => ({ time: op.call, row: op.attempts[0]?.row ?? -1, label: `${op.kind} ${op.mids.at(-1)} from ${op.client}`, range: around(trace, op.call, faultSpan(trace)) }));
+    .map((op) => ({ time: op.call, row: op.attempts[0]?.row ?? -1, label: `${op.kind} ${op.mids.at(-1)} from ${op.client}`, request: op, range: around(trace, op.call, faultSpan(trace)) }));
 }

@@ -16,9 +16,10 @@ export interface Focus {
   has(row: number): boolean;
 }
 
-/** @param selected  a row, or -1 */
-export function focusOn(trace: Trace, selected: number): Focus {
-  const operation = selected >= 0 ? trace.operations.findByRow(selected) : undefined;
+/** @param selected  a row, or -1
+ * @param chosen  which of that row's operations is meant */
+export function focusOn(trace: Trace, selected: number, chosen?: Operation): Focus {
+  const operation = selected >= 0 ? (chosen ?? trace.operations.findByRow(selected)) : undefined;
   if (trace.isForeign) {
     const { culprit } = trace.operations;
     const write = operation && operation !== culprit && isWrite(operation) ? operation : culprit && writeInQuestion(trace, culprit);

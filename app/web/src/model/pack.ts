@@ -68,7 +68,7 @@ export async function unpack(source: Source): Promise<Pack> {
 }
 
 async function inflate(base64: string): Promise<ArrayBuffer> {
-  const stream = new Blob([fromBase64(base64)]).stream().pipeThrough(new DecompressionStream("deflate"));
+  const stream = new Response(fromBase64(base64)).body!.pipeThrough(new DecompressionStream("deflate"));
   return new Response(stream).arrayBuffer();
 }
 

@@ -85,7 +85,8 @@ export class Records {
   readonly networkTimes: Float64Array;
 
   private readonly columns: Map<string, Column>;
-  private readonly readChunk: (n: number) => Promise<string>;
+  /** The contents of a chunk's records as one text, without the cache. */
+  readonly readChunk: (n: number) => Promise<string>;
   private readonly chunks = new Map<number, Promise<string[]>>();
   private readonly firstEffect: Int32Array;
   private readonly effects: Int32Array;
@@ -193,7 +194,8 @@ export class Records {
     const size = this.header.records_per_chunk;
     const lines = await this.chunk(Math.floor(row / size));
     const [content = "", raft = "", ...decisions] = (lines[row % size] ?? "").split("\t");
-    return { content, raft, decisions: decisions.map((sentence) => this.withNames(sentence)) };
+    // The names of a decision's act and reason precede its sentence. Only the search needs them.
+    return { content, raft, decisions: decisions.map((decision) => this.withNames(decision.replace(/^\w+ \w+ /, ""))) };
   }
 
   /** The contents of up to `records_per_chunk` records, one line each. */

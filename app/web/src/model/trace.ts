@@ -6,6 +6,7 @@ import { Operations } from "./operations";
 import { outputOf } from "./output";
 import { unpack, type Source } from "./pack";
 import { Records } from "./records";
+import { scriptFaults } from "./script_faults";
 import { States } from "./states";
 import { findFaults } from "./faults";
 
@@ -14,7 +15,7 @@ export class Trace extends Records {
   readonly logs = new Logs(this);
   readonly operations = new Operations(this);
   readonly clients = [...this.operations.clientRows.keys()].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
-  readonly faults = findFaults(this);
+  readonly faults = [...findFaults(this), ...scriptFaults(this)].sort((a, b) => a.from - b.from);
   readonly arrows = new Arrows(this, this.faults, this.operations.foldedRows);
   readonly output = outputOf(this);
 

@@ -1,6 +1,7 @@
 // The views that explain a run best. The viewer opens on the first one.
 
 import { maxArrows } from "./arrows";
+import type { AxisKind } from "./axis";
 import { centred, elections, electionSpan, faultLabel, withNeighbours, type Bookmark, type Range } from "./bookmarks";
 import { isWrite, Outcome, type Operation } from "./operations";
 import type { Trace } from "./trace";
@@ -11,6 +12,8 @@ export interface NamedView extends Bookmark {
   name: string;
   /** The replicas whose actors it shows. */
   expanded: ReadonlySet<number>;
+  /** By default, the one that suits the trace. */
+  axis?: AxisKind;
 }
 
 /** Far below the limit for drawing, so that each arrow can be followed. */
@@ -24,7 +27,8 @@ export function bestViews(trace: Trace, violation: Bookmark | undefined): NamedV
   const write = trace.isForeign && culprit ? writeInQuestion(trace, culprit) : undefined;
   const views: [string, Bookmark | undefined][] = [
     ["Failure", violation],
-    ["Failover", failover],
+    ["Finding", violation ? undefined : firstFinding(trace)],
+    ["Failover", failover && withCampaigns(trace, failover)],
     ["First election", first],
     write ? ["The write", operationView(trace, write, "The write that the wrong reply is about")] : ["A write", typicalOperation(trace, isWrite)],
     ["A read", typicalOperation(trace, (op) => !isWrite(op) && op.kind !== "init")],
@@ -62,6 +66,20 @@ function middle(trace: Trace): number {
   return sent.length > 0 ? sent[sent.length >> 1] : (trace.first + trace.last) / 2;
 }
 
+function firstFinding(trace: Trace): Bookmark | undefined {
+  const { row, text } = trace.header.findings.find((finding) => finding.row >= 0) ?? {};
+  return row === undefined ? undefined : { time: trace.begin[row], row, label: text!, range: withNeighbours(trace, [trace.begin[row], trace.begin[row]], 20, 6) };
+}
+
+/** Extends the view of an election to the campaigns that have failed just before it. They show why this one has won. */
+function withCampaigns(trace: Trace, election: Bookmark): Bookmark {
+  const bands = trace.states.bands.flat().filter((band) => band.from < election.time);
+  const previous = Math.max(...bands.filter((band) => band.role === "leader").map((band) => band.from));
+  const [from, to] = election.range;
+  const starts = bands.filter((band) => band.role.endsWith("candidate") && band.from > previous).map((band) => band.from - trace.arrows.medianLatency);
+  return { ...election, range: [Math.min(from, ...starts.filter((start) => trace.arrows.countIn(start, to) <= maxReadableArrows)), to] };
+}
+
 /** The first election of the run, and the first one that replaces a leader, preferably after a fault. */
 function wonElections(trace: Trace): { first?: Bookmark; failover?: Bookmark } {
   // A recording of a running cluster begins with a leader whose election it does not contain.
@@ -88,5 +106,5 @@ function operationView(trace: Trace, op: Operation, label: string): Bookmark {
   const row = op.attempts.at(-1)?.row ?? -1;
   // A foreign replica may replicate a write after it has replied.
   const range = trace.isForeign ? withNeighbours(trace, [op.call, done], 2, 14) : centred((op.call + done) / 2, 1.5 * (done - op.call) || electionSpan(trace));
-  return { time: row >= 0 ? trace.begin[row] : done, row, label, range };
+  return { time: row >= 0 ? trace.begin[row] : done, row, label, range, request: op };
 }

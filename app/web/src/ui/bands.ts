@@ -37,6 +37,28 @@ export function drawFaultShading(scene: Scene): void {
   }
 }
 
+/** Marks the period in which a process has ended, if the trace does not have the time. */
+export function drawUncertainEnds(scene: Scene): void {
+  const { ctx, theme, layout, view, trace, labels } = scene;
+  for (const { row, replica } of trace.notes) {
+    if (replica < 0) continue;
+    const { sent: begin, begin: end } = trace.row(row);
+    if (end <= begin || end < view.from || begin > view.to) continue;
+    const [left, right] = clip(scene, begin, end);
+    const { top, body, bottom } = layout.lanes[replica];
+    const shading = ctx.createLinearGradient(left, 0, right, 0);
+    shading.addColorStop(0, theme.background);
+    shading.addColorStop(1, theme.inactive);
+    ctx.fillStyle = shading;
+    ctx.fillRect(left, top, right - left, sizes.band - 1);
+    ctx.fillStyle = theme.error;
+    for (const edge of [left, right - 1.5]) ctx.fillRect(edge, top, 1.5, bottom - top);
+    ctx.fillRect(left, (top + body) / 2 - 1, right - left, 1.5);
+    const y = body + 7;
+    labels.place("ended in this range", { colour: theme.error, isBold: true }, [{ x: Math.max(left, 0) + 5, y, align: 0, right }, { x: right + 5, y, align: 0 }, { x: left - 5, y, align: 1 }]);
+  }
+}
+
 /** Labels each replica with its side of a partition. */
 export function drawPartitionSides(scene: Scene): void {
   const { ctx, theme, layout, view, labels, width } = scene;

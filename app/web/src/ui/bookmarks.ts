@@ -18,6 +18,7 @@ export class BookmarkControls {
       const next = by > 0 ? all.find((m) => m.time > this.now() + epsilon) : all.findLast((m) => m.time < this.now() - epsilon);
       const wrapped = next ?? (by > 0 ? all[0] : all.at(-1));
       if (wrapped) this.jumpTo(wrapped);
+      if (document.activeElement === select) select.value = String(all.indexOf(wrapped!));
     };
     const select = element("select");
     select.setAttribute("aria-label", name);
@@ -27,8 +28,9 @@ export class BookmarkControls {
     select.title = `Next: ${key}, previous: ${key.toUpperCase()}`;
     select.addEventListener("change", () => {
       if (select.value !== "") this.jumpTo(all[Number(select.value)]);
-      select.value = "";
     });
+    // The arrow keys go on from the selected option. With the mouse, the same one can be chosen again.
+    for (const type of ["blur", "pointerdown"]) select.addEventListener(type, () => (select.value = ""));
     if (all.length > 0) this.container.append(select);
     return step;
   }

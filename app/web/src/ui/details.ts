@@ -3,18 +3,26 @@
 import { DeliveryOutcome } from "../model/arrows";
 import type { CausalCone } from "../model/causal_cone";
 import type { Focus } from "../model/focus";
-import { Outcome, type Operation, Step } from "../model/operations";
+import type { Operation } from "../model/operations";
 import type { Bookmark } from "../model/bookmarks";
+import { decisionsBetween, reasonsOf, type Decision } from "../model/reasons";
+import { requestsIn } from "../model/requests";
 import type { State } from "../model/states";
 import { isClient, Kind, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
 import { formatDuration, formatTime, indentJson } from "../format";
-import { element, definitionList } from "./dom";
+import type { View } from "../view";
+import { element, definitionList, linkList } from "./dom";
 import { outputList, scrollOutput } from "./output";
+import { describeRequest, requestList } from "./request";
 
 const maxLinks = 12;
-/** Shown before the result. */
-const outcomeLabels: Record<Outcome, string> = { [Outcome.unanswered]: "no reply", [Outcome.ok]: "", [Outcome.failed]: "failed" };
+const maxDecisions = 30;
+
+export interface DetailsActions {
+  select(row: number, request?: Operation): void;
+  showSlow(request: Operation): void;
+}
 
 export class Details {
   private readonly container = document.querySelector<HTMLElement>("#details")!;
@@ -22,33 +30,59 @@ export class Details {
 
   constructor(
     private readonly trace: Trace,
-    private readonly select: (row: number) => void,
+    private readonly actions: DetailsActions,
     private readonly violation: Bookmark | undefined,
+    private readonly slowest: Operation[],
   ) {}
 
-  async draw(row: number, { cone, operation }: Focus): Promise<void> {
+  async draw(view: View, focus: Focus): Promise<void> {
     const generation = ++this.generation;
-    if (row < 0) {
-      this.container.replaceChildren(element("p", "hint", "Click an event, an arrow or an operation. Arrow keys step through events. Press ? for all shortcuts."));
-      return;
-    }
-    const record = this.trace.row(row);
-    const contents = await this.trace.contents(row);
+    const parts = await (view.selected < 0 ? this.overview(view) : this.event(view, focus));
     if (generation !== this.generation) return; // the selection changed while loading
-    const note = this.trace.noteOf(row);
-    const parts = [
-      ...(this.isViolationRow(row) && !this.trace.isForeign ? [element("p", "violation", this.violation!.label)] : []),
-      element("h2", "", titleOf(record)),
-      ...contents.decisions.map((sentence) => element("p", "decision", sentence)),
-      this.trace.isForeign ? element("p", "hint", this.sentence(record)) : this.fields(record),
-      ...(note && !this.trace.isOutput(row) ? [element("p", "note", record.type === "statement" ? note : this.trace.withNames(note))] : []),
-      ...(this.trace.isForeign ? [] : this.describe(operation ?? this.operationIn(contents.content))),
-      ...this.content(record, contents.content),
-      ...this.output(record),
-      ...(cone ? [...this.stateChange(record), ...this.links(cone, record)] : this.describe(operation)),
-    ];
     this.container.replaceChildren(...parts);
     scrollOutput(this.container);
+  }
+
+  /** Without a selection, the panel tells what Raft has decided in the visible period. */
+  private async overview({ from, to }: View): Promise<HTMLElement[]> {
+    const hint = element("p", "hint", "Click an event, an arrow or an operation. Arrow keys step through events. Press ? for all shortcuts.");
+    const decisions = await decisionsBetween(this.trace, from, to);
+    const title = `Decisions in view${decisions.length > maxDecisions ? `: the first ${maxDecisions} of ${decisions.length}` : ""}`;
+    return [...this.decisionList(title, decisions.slice(0, maxDecisions)), hint];
+  }
+
+  private async event({ selected: row, request }: View, { cone, operation }: Focus): Promise<HTMLElement[]> {
+    const { trace } = this;
+    const record = trace.row(row);
+    const [contents, reasons] = await Promise.all([trace.contents(row), reasonsOf(trace, row)]);
+    const carried = trace.isForeign ? [] : requestsIn(trace, row, contents.content);
+    const described = operation ?? carried[0];
+    const requestParts = [
+      ...describeRequest(trace, described),
+      ...(request >= 0 && this.slowest.includes(described) ? requestList("The slowest requests (s, S)", this.slowest, described, this.actions.showSlow) : []),
+      ...(carried.length > 1 ? requestList(`The ${carried.length} requests of this event`, carried, described, (op) => this.actions.select(row, op)) : []),
+    ];
+    const note = trace.noteOf(row);
+    const isRequestFirst = request >= 0;
+    return [
+      ...(this.isViolationRow(row) && !trace.isForeign ? [element("p", "violation", this.violation!.label)] : []),
+      element("h2", "", titleOf(record)),
+      ...(isRequestFirst ? requestParts : []),
+      ...contents.decisions.map((sentence) => element("p", "decision", sentence)),
+      ...this.decisionList("At the receiver", reasons.receiver),
+      ...this.decisionList("Why it was sent", reasons.sender),
+      trace.isForeign ? element("p", "hint", this.sentence(record)) : this.fields(record),
+      ...(note && !trace.isOutput(row) ? [element("p", "note", record.type === "statement" ? note : trace.withNames(note))] : []),
+      ...(isRequestFirst || trace.isForeign ? [] : requestParts),
+      ...this.content(record, contents.content),
+      ...this.output(record),
+      ...(cone ? [...this.stateChange(record), ...this.links(cone, record)] : isRequestFirst ? [] : requestParts),
+    ];
+  }
+
+  private decisionList(title: string, decisions: Decision[]): HTMLElement[] {
+    const buttons = decisions.map(({ row, text }) => Object.assign(element("button", "decision", text), { onclick: () => this.actions.select(row) }));
+    return buttons.length > 0 ? [element("h3", "", title), ...buttons] : [];
   }
 
   private content(record: Row, json: string): HTMLElement[] {
@@ -61,7 +95,7 @@ export class Details {
   /** What the replica of this event printed. A message belongs to its sender, and a request to its receiver. */
   private output(record: Row): HTMLElement[] {
     const replica = record.kind === Kind.network ? this.trace.replicas.indexOf(isClient(record.from) ? record.to : record.from) : record.replica;
-    return replica >= 0 ? outputList(this.trace, replica, record.row, this.select) : [];
+    return replica >= 0 ? outputList(this.trace, replica, record.row, (row) => this.actions.select(row)) : [];
   }
 
   private isViolationRow(row: number): boolean {
@@ -80,7 +114,8 @@ export class Details {
 
   private fields(record: Row): HTMLElement {
     const where = record.kind === Kind.network ? `${record.from} → ${record.to}` : record.kind === Kind.message ? `${this.trace.replicas[record.replica]} / ${record.to}` : (this.trace.replicas[record.replica] ?? "cluster");
-    const fields: [string, string][] = [["time", formatTime(record.begin)], ["location", where]];
+    const time = record.kind === Kind.note && record.sent < record.begin ? `between ${formatTime(record.sent)} and ${formatTime(record.begin)}` : formatTime(record.begin);
+    const fields: [string, string][] = [["time", time], ["location", where]];
     if (record.kind === Kind.message) {
       fields.push(["from", record.from], ["queued", `${formatDuration(record.begin - record.sent)}${record.depth > 0 ? `, mailbox depth ${record.depth}` : ""}`]);
       fields.push(["duration", formatDuration(record.end - record.begin)]);
@@ -88,28 +123,6 @@ export class Details {
     if (record.outcome) fields.push(["outcome", record.outcome]);
     if (record.mid) fields.push(["MID", record.mid]);
     return definitionList(fields);
-  }
-
-  private operationIn(content: string): Operation | undefined {
-    const mid = /"MID":"([^"]*)"/.exec(content)?.[1];
-    return mid ? this.trace.operations.findByMid(mid) : undefined;
-  }
-
-  private describe(op: Operation | undefined): HTMLElement[] {
-    if (!op) return [];
-    const fields: [string, string][] = [["command", `${op.kind} ${op.key}`], ["client", op.client]];
-    if (op.value) fields.push(["value", op.value]);
-    if (op.expected) fields.push(["expected", op.expected]);
-    fields.push(["reply", [outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ") || "ok, no value"]);
-    if (op.outcome !== Outcome.unanswered) fields.push(["latency", formatDuration(op.done - op.call)]);
-    if (op.longestDelay.text) fields.push(["longest part", `${formatDuration(op.longestDelay.time)}: ${op.longestDelay.text}`]);
-    if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
-    const redirects = op.attempts.filter((a) => a.step === Step.redirected).length;
-    const requests = op.attempts.filter((a) => a.step === Step.requested).length;
-    if (this.trace.isForeign && op.mids.length > 1) fields.push(["attempts", `${op.mids.length}; only the first and the last two are drawn`]);
-    else if (op.mids.length > 1 || requests > 1) fields.push(["attempts", `${Math.max(op.mids.length, requests)}, ${redirects} redirected`]);
-    const heading = element("h3", op.highlight > 0 ? "error" : "", op.highlight === 2 ? `Operation: ${this.trace.isForeign ? "wrong reply" : "not linearizable"}` : op.highlight === 1 ? "Operation: part of the counterexample" : "Operation");
-    return [heading, definitionList(fields)];
   }
 
   /** The Raft state before and after the event. */
@@ -121,13 +134,11 @@ export class Details {
     table.innerHTML = "<thead><tr><th></th><th>before</th><th>after</th></tr></thead><tbody></tbody>";
     const body = table.querySelector("tbody")!;
     const [a, b] = [stateFields(before), stateFields(after)];
-    a.forEach(([name, value], i) => {
+    for (const name of new Set([...a.keys(), ...b.keys()])) {
       const row = body.insertRow();
-      row.className = value === b[i][1] ? "" : "changed";
-      row.append(element("th", "", name));
-      row.insertCell().textContent = value;
-      row.insertCell().textContent = b[i][1];
-    });
+      row.className = a.get(name) === b.get(name) ? "" : "changed";
+      row.append(element("th", "", name), element("td", "", a.get(name) ?? "?"), element("td", "", b.get(name) ?? "?"));
+    }
     return [element("h3", "", `State of ${this.trace.replicas[record.replica]}`), table];
   }
 
@@ -145,18 +156,11 @@ export class Details {
   }
 
   private linkList(rows: number[], since: number): HTMLElement {
-    const all = element("ol", "links");
-    for (const row of rows) {
+    return linkList(rows.map((row) => {
       const record = this.trace.row(row);
-      const button = element("button", "", "");
       const offset = record.begin - since;
-      button.append(element("span", "when", `${offset < 0 ? "−" : "+"}${formatDuration(Math.abs(offset))}`), element("span", "", `${locationOf(this.trace, record)} ${titleOf(record)}`));
-      button.addEventListener("click", () => this.select(row));
-      const item = element("li");
-      item.append(button);
-      all.append(item);
-    }
-    return all;
+      return { when: `${offset < 0 ? "−" : "+"}${formatDuration(Math.abs(offset))}`, text: `${locationOf(this.trace, record)} ${titleOf(record)}`, follow: () => this.actions.select(row) };
+    }));
   }
 }
 
@@ -170,12 +174,13 @@ export function titleOf(record: Row): string {
   return `${record.outcome && record.outcome !== "sent" ? `${record.outcome} ` : ""}${name} #${record.id}`;
 }
 
-function stateFields(s: State): [string, string][] {
-  if (s.row < 0) return [["state", s.role === "down" ? "down" : "unknown"]];
-  return [
+/** Has only the role if the rest is not known, as before a start and after a kill. */
+function stateFields(s: State): Map<string, string> {
+  if (s.row < 0) return new Map([["role", s.role]]);
+  return new Map([
     ["role", s.role], ["term", String(s.term)], ["vote", s.vote === "FFFF" ? "–" : s.vote],
     ["leader", s.leader === "FFFF" ? "–" : s.leader], ["last entry", `${s.lastIndex} at term ${s.lastTerm}`],
     ["commit", String(s.commit)], ["applied", String(s.applied)],
     ["lease until", s.leaseUntil > 0 ? formatTime(s.leaseUntil) : "–"],
-  ];
+  ]);
 }

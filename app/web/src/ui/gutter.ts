@@ -1,7 +1,7 @@
 // The lane labels beside the canvas. Replica labels are buttons, for keyboard access.
 
 import type { Trace } from "../model/trace";
-import { shortName } from "../format";
+import { shortNames } from "../format";
 import type { ViewStore } from "../view";
 import { sizes, type Layout } from "./layout";
 
@@ -17,7 +17,7 @@ export class Gutter {
     this.element.replaceChildren();
     this.element.style.height = `${layout.height}px`;
     this.label("faults", layout.faultsTop, sizes.fault);
-    layout.clients.forEach((name, i) => this.label(shortName(name, 10), layout.clientsTop + i * sizes.client, sizes.client, "client"));
+    shortNames(layout.clients, 10).forEach((name, i) => this.label(name, layout.clientsTop + i * sizes.client, sizes.client, "client"));
     for (const lane of layout.lanes) {
       if (this.trace.isForeign) this.label(this.trace.replicas[lane.replica], lane.top, sizes.band, "replica");
       else this.button(lane.replica, lane.expanded, lane.top);
@@ -45,7 +45,7 @@ export class Gutter {
   private button(replica: number, expanded: boolean, top: number): void {
     const button = document.createElement("button");
     button.dataset.replica = String(replica);
-    button.textContent = `${expanded ? "▾" : "▸"} ${shortName(this.trace.replicas[replica], 8)}`;
+    button.textContent = `${expanded ? "▾" : "▸"} ${shortNames(this.trace.replicas, 8)[replica]}`;
     button.title = `${this.trace.replicas[replica]}: ${expanded ? "collapse" : "expand"} its actors (${replica + 1})`;
     button.setAttribute("aria-expanded", String(expanded));
     button.style.top = `${top - 2}px`;

@@ -8,21 +8,22 @@ export function renderHeader(trace: Trace, jumpToViolation: () => void): void {
   const { header } = trace;
   const file = header.files.find((f) => f.scenario) ?? header.files[0];
   const name = file?.scenario || header.files.map((f) => trace.nameOf(f.replica)).sort().join(", ") || "trace";
-  document.title = `${header.verdict.state === "violation" ? "✕ " : ""}${name}${file?.scenario ? `, seed ${file.seed}` : ""} · Troupe`;
+  // A real node names its cluster as the scenario, and has no seed.
+  const hasSeed = Boolean(file?.scenario) && (file.mode === "virtual" || file.seed !== "0" || file.replica === "");
+  document.title = `${header.verdict.state === "violation" ? "✕ " : ""}${name}${hasSeed ? `, seed ${file.seed}` : ""} · Troupe`;
   find("#name").textContent = name;
   find("#summary").textContent = [
     `${trace.replicas.length} ${trace.replicas.length === 1 ? "replica" : "replicas"}`,
-    ...(file?.scenario ? [`seed ${file.seed}`] : []),
+    ...(hasSeed ? [`seed ${file.seed}`] : []),
     file?.mode === "virtual" ? "virtual time" : "real time",
     formatDuration(trace.last - trace.first),
     `${formatCount(trace.count)} events`,
   ].join(" · ");
   // The arguments of one process replay nothing.
-  const command = file?.scenario || file?.mode === "virtual" ? file.command : "";
+  const command = hasSeed || file?.mode === "virtual" ? file.command : "";
   find("#command").textContent = find("#command").title = command;
   find("#replay").hidden = command === "";
   find("#copy").addEventListener("click", () => void copy(command, find("#copy")));
-  find("#link").addEventListener("click", () => void copy(location.href, find("#link")));
   showVerdict(trace, jumpToViolation);
   const incomplete = header.files.filter((f) => f.parse_error || !f.complete);
   if (incomplete.length > 0) {

@@ -6,11 +6,14 @@ export interface Shortcut {
   action: (event: KeyboardEvent) => void;
 }
 
+/** A menu with the focus keeps these. All other shortcuts work there too. */
+const menuKeys = ["ArrowUp", "ArrowDown", " "];
+
 export function bindShortcuts(shortcuts: Shortcut[]): void {
   const byKey = new Map(shortcuts.flatMap((shortcut) => shortcut.keys.map((key) => [key, shortcut.action] as const)));
   document.addEventListener("keydown", (event) => {
     const target = event.target as HTMLElement;
-    const isTyping = target.matches("input, textarea") || (target.matches("select") && !event.key.startsWith("Esc"));
+    const isTyping = target.matches("input, textarea") || (target.matches("select") && menuKeys.includes(event.key));
     if (isTyping || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
     // Space and Enter activate the focused button.
     if (target.matches("button") && (event.key === " " || event.key === "Enter")) return;

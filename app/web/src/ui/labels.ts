@@ -1,5 +1,6 @@
 // Places text on the canvas where it covers no other text.
 
+import type { Operation } from "../model/operations";
 import type { Theme } from "./theme";
 
 export const labelHeight = 11;
@@ -20,13 +21,15 @@ export interface Style {
   isBold?: boolean;
   /** Text on a solid bar needs no outline. */
   isOnBar?: boolean;
+  /** What a click on the text chooses. */
+  request?: Operation;
 }
 
 export class Labels {
   /** The text of each label, for those who cannot see the canvas. */
   readonly texts: string[] = [];
   private readonly taken: { left: number; right: number; top: number; bottom: number }[] = [];
-  private readonly placed: { text: string; left: number; y: number; style: Style; font: string }[] = [];
+  private readonly placed: { text: string; left: number; width: number; y: number; style: Style; font: string }[] = [];
 
   constructor(
     private readonly ctx: CanvasRenderingContext2D,
@@ -46,11 +49,16 @@ export class Labels {
       const isTaken = this.taken.some((t) => t.left < left + width + 3 && left - 3 < t.right && t.top < top + labelHeight && top < t.bottom);
       if (isTaken || left < 0 || left + width > right) continue;
       this.reserve(left, top, width, labelHeight);
-      this.placed.push({ text, left, y, style, font: this.ctx.font });
+      this.placed.push({ text, left, width, y, style, font: this.ctx.font });
       this.texts.push(text);
       return true;
     }
     return false;
+  }
+
+  /** The request whose label is at this point. */
+  requestAt(px: number, py: number): Operation | undefined {
+    return this.placed.find(({ left, width, y }) => px >= left && px <= left + width && Math.abs(py - y) <= labelHeight / 2)?.style.request;
   }
 
   /** Call last, so that no line crosses a label. */

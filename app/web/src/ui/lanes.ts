@@ -5,7 +5,7 @@ import type { CausalCone } from "../model/causal_cone";
 import { lowerBound } from "../model/sorted";
 import { Kind } from "../model/records";
 import { drawArrows, drawReceipts } from "./arrows";
-import { drawBands, drawFaultShading, drawPartitionSides, drawFaultRows } from "./bands";
+import { drawBands, drawFaultShading, drawPartitionSides, drawFaultRows, drawUncertainEnds } from "./bands";
 import { drawEvents, drawGlyph } from "./events";
 import { actorY, lineOf, outputY, rowY } from "./layout";
 import type { Scene } from "./timeline";
@@ -19,6 +19,7 @@ export function drawLanes(scene: Scene, matches: readonly number[]): boolean {
   drawFaultShading(scene);
   drawFaultRows(scene);
   drawBands(scene);
+  drawUncertainEnds(scene);
   drawPartitionSides(scene);
   drawReceipts(scene);
   drawOutput(scene);

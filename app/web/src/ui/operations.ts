@@ -31,6 +31,7 @@ export function drawOperations(scene: Scene): void {
   });
 }
 
+/** In the order of drawing. The chosen operation is on top. */
 function barsOf(scene: Scene, history: ClientHistory, top: number): Bar[] {
   const { view, x, width } = scene;
   const begin = lowerBound(history.calls, view.from - history.maxLatency);
@@ -38,7 +39,9 @@ function barsOf(scene: Scene, history: ClientHistory, top: number): Bar[] {
   const step = Math.max(1, Math.floor((end - begin) / (width * maxPerPixel)));
   const sampled: number[] = [];
   for (let i = begin; i < end; i += step) if (isNormal(history.list[i])) sampled.push(i);
-  return [...sampled, ...history.abnormal].filter((i) => i < end && endOf(scene, history, i) >= view.from).map((i) => {
+  const chosen = scene.focus.operation ? history.list.indexOf(scene.focus.operation) : -1;
+  const others = [...sampled, ...history.abnormal].filter((i) => i !== chosen);
+  return (chosen < 0 ? others : [...others, chosen]).filter((i) => i < end && endOf(scene, history, i) >= view.from).map((i) => {
     const left = Math.max(-4, x(history.calls[i]));
     return { op: history.list[i], left, right: Math.min(width + 4, Math.max(x(endOf(scene, history, i)), left + minWidth)), top };
   });
@@ -99,10 +102,10 @@ function labelBars(scene: Scene, bars: Bar[]): void {
     const { op, left, right } = bar;
     const isSolid = op.highlight > 0 || op.outcome === Outcome.ok;
     const colour = op.highlight === 2 || (isNormal(op) && isWrite(op)) ? theme.background : theme.foreground;
-    return !labels.place(summaryOf(op), { colour, isBold: isEmphasized(scene, op), isOnBar: isSolid }, [{ x: Math.max(left, 0) + 4, y: middle(bar), align: 0, right }]);
+    return !labels.place(summaryOf(op), { colour, isBold: isEmphasized(scene, op), isOnBar: isSolid, request: op }, [{ x: Math.max(left, 0) + 4, y: middle(bar), align: 0, right }]);
   });
   const placeBeside = (bar: Bar) => {
-    const style = { colour: bar.op.highlight > 0 ? theme.error : theme.foreground, isBold: isEmphasized(scene, bar.op) };
+    const style = { colour: bar.op.highlight > 0 ? theme.error : theme.foreground, isBold: isEmphasized(scene, bar.op), request: bar.op };
     labels.place(summaryOf(bar.op), style, [{ x: bar.left - 4, y: middle(bar), align: 1 }, { x: bar.right + 4, y: middle(bar), align: 0 }]);
   };
   // The label of a wrong reply matters more than the bars that it covers.
@@ -121,17 +124,17 @@ function diamond(ctx: CanvasRenderingContext2D, colour: string, x: number, y: nu
   ctx.fill();
 }
 
-/** The operation at this point, if any. */
+/** The operation whose label is at this point, or else the one whose bar is on top there.
+ * @param scene  must have been drawn */
 export function operationAt(scene: Scene, px: number, py: number): Operation | undefined {
-  const { layout, trace, x } = scene;
+  const { layout, trace, labels } = scene;
   const client = layout.clients[Math.floor((py - layout.clientsTop) / sizes.client)];
   if (client === undefined || py < layout.clientsTop) return undefined;
-  const history = trace.operations.clientRows.get(client)!;
   let best: Operation | undefined;
   let distance = 6;
-  history.list.forEach((op, i) => {
-    const d = Math.max(x(op.call) - px, px - x(endOf(scene, history, i)), 0);
-    if (d < distance) [best, distance] = [op, d];
-  });
-  return best;
+  for (const { op, left, right } of barsOf(scene, trace.operations.clientRows.get(client)!, 0)) {
+    const d = Math.max(left - px, px - right, 0);
+    if (d <= distance) [best, distance] = [op, d];
+  }
+  return labels.requestAt(px, py) ?? best;
 }

@@ -28,7 +28,7 @@ export class Player {
     if (!this.playing) return;
     const [first, end] = this.timeline.fullRange();
     const { cursor } = this.store.current;
-    this.store.set({ cursor: cursor >= end || cursor < first ? first : cursor, selected: -1 });
+    this.store.set({ cursor: cursor >= end || cursor < first ? first : cursor, selected: -1, request: -1 });
     this.last = performance.now();
     requestAnimationFrame((now) => this.tick(now));
   }

@@ -70,15 +70,7 @@ export class SearchBox {
     const generation = ++this.generation;
     if (document.activeElement !== this.field) this.field.value = text;
     this.matches = [];
-    this.field.removeAttribute("aria-invalid");
-    let query;
-    try {
-      query = parseQuery(text);
-    } catch (error) {
-      this.field.setAttribute("aria-invalid", "true");
-      this.status.textContent = (error as Error).message;
-      return this.store.refresh();
-    }
+    const query = parseQuery(text);
     if (isEmpty(query)) {
       this.status.textContent = "";
       return this.store.refresh();
@@ -88,7 +80,7 @@ export class SearchBox {
       if (generation !== this.generation) return;
       for (const row of found.rows) this.matches.push(row);
       // Yield to the event loop periodically, to stay responsive and show partial results.
-      if (performance.now() - lastYield < 30 && found.progress < 1) continue;
+      if (performance.now() - lastYield < 100 && found.progress < 1) continue;
       this.status.textContent = `${formatCount(this.matches.length)} found${found.progress < 1 ? `, ${Math.round(found.progress * 100)} % searched` : ""}`;
       this.store.refresh();
       await new Promise((resolve) => setTimeout(resolve, 0));

@@ -3,7 +3,7 @@
 import type { State } from "../model/states";
 import type { Trace } from "../model/trace";
 import type { FollowedValue } from "../model/values";
-import { abbreviate, formatDuration, formatTime, shortName } from "../format";
+import { abbreviate, formatDuration, formatTime, shortNames } from "../format";
 import type { View } from "../view";
 import { claimedRole, roleLetters, roleNames } from "./bands";
 import { element, find } from "./dom";
@@ -103,12 +103,12 @@ export class StatePanel {
     ctx.textAlign = "center";
     for (let index = first; index <= last; ++index)
       if (index % 5 === 0) ctx.fillText(String(index), labelWidth + (index - first + 0.5) * cell, headerHeight / 2);
-    replicas.forEach((name, r) => {
+    shortNames(replicas, 6).forEach((name, r) => {
       const y = headerHeight + r * (cell + 2);
       ctx.textAlign = "left";
       ctx.fillStyle = theme.muted;
       ctx.font = "11px ui-monospace, monospace";
-      ctx.fillText(shortName(name, 6), 2, y + cell / 2 + 0.5);
+      ctx.fillText(name, 2, y + cell / 2 + 0.5);
       ctx.globalAlpha = states[r].role === "down" ? 0.45 : 1;
       for (let index = first; index <= last; ++index) {
         const x = labelWidth + (index - first) * cell;

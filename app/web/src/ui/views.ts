@@ -15,9 +15,9 @@ interface ViewButton {
 export class ViewButtons {
   private readonly all: ViewButton[] = [];
 
-  /** @param axis  of all views but the whole run, which is by time like the overview */
+  /** @param axis  of the views that name none. The whole run is by time, like the overview */
   constructor(views: NamedView[], axis: AxisKind, timeline: Timeline, show: (view: NamedView) => void) {
-    for (const view of views) this.add(view.name, view.name === "Failure" ? "" : view.label, timeline.frame(view.range, axis), () => show(view));
+    for (const view of views) this.add(view.name, view.name === "Failure" ? "" : view.label, timeline.frame(view.range, view.axis ?? axis), () => show(view));
     this.add("Whole run", "", timeline.fullRange(), () => timeline.show(...timeline.fullRange(), "time"));
   }
 

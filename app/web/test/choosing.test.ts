@@ -1,0 +1,161 @@
+// What the viewer shows for the event or the request that the user chooses.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import { shortNames } from "../src/format";
+import { isInSight, labelsOf, openBrowser, openPage, press, showView, text, viewUrl, waitForRender } from "./browser";
+import { ForeignRun } from "./foreign_run";
+import { recordedReport, runScenario, temporaryFile, writeReport, type Report } from "./reports";
+
+const size = { width: 1280, height: 800 };
+let browser: Browser;
+let killed: Report;
+
+before(async () => {
+  browser = await openBrowser();
+  killed = runScenario("crash-4", 7);
+});
+after(() => browser.close());
+
+async function inspect(url: string, check: (page: Page) => Promise<void>): Promise<void> {
+  const { page, errors } = await openPage(browser, url, size);
+  await check(page);
+  assert.deepEqual(errors, []);
+  await page.close();
+}
+
+const field = (page: Page, name: string) => text(page, `#details h3:text("Operation") + dl dt:text-is("${name}") + dd`);
+
+async function search(page: Page, query: string): Promise<number> {
+  await page.fill("#search", query);
+  await page.press("#search", "Enter");
+  await page.waitForFunction((q) => document.querySelector<HTMLElement>("#search-status")!.dataset.for === q, query);
+  await waitForRender(page);
+  return parseInt((await text(page, "#search-status")).replace(/\s/g, ""));
+}
+
+/** Forty puts of one client that wait together, and that the router proposes in one batch. */
+function batchReport(): Report {
+  const requests = Array.from({ length: 40 }, (_, i) => ({ id: { client: "C001", MID: `x-${i + 1}` }, command: ["SET", `user:${i + 1}`, "v"] }));
+  const at = (ms: number, to: string, type: string, content: object) => ({ event: "message", replica: "0000", from: "network", to, type, sent: ms * 1e6, begin: ms * 1e6, end: ms * 1e6, content });
+  return writeReport("batch", {}, [
+    ...requests.map((request, i) => at(i + 1, "router", "client_request", request)),
+    at(50, "raft", "propose", { payloads: requests }),
+    ...requests.map(({ id }, i) => at(100 + i / 100, "network", "send_reply", { reply: { type: "client_ok", id } })),
+    { event: "end", at: 200e6 },
+  ]);
+}
+
+test("selecting each kind of event raises no error, and shows that event", async () => {
+  const drill = temporaryFile("kinds.txt", `${readFileSync("../sim/play/lessons/7-wiped-disk.txt", "utf8")}pause 2\nwait 400 ms\nresume 2\ndrop all\n`);
+  const reports = [
+    killed,
+    recordedReport("kinds-chaos", "troupe-sim chaos --seed 2 --runs 1 --for 6 --faults crash,partition --trace"),
+    recordedReport("kinds-nodes", "troupe-sim chaos --node --seed 2 --runs 1 --for 4 --faults crash,partition --trace"),
+    recordedReport("kinds-drill", `troupe-sim drill ${drill} --trace`),
+  ];
+  const events = new Set<string>();
+  for (const { url, records } of reports) {
+    // A second start of a replica is a restart.
+    const started = new Set<string>();
+    const kindOf = (r: (typeof records)[number]) => [r.event, r.event === "message" && r.to, r.type, r.outcome, r.event === "start" && started.size === started.add(r.replica).size].join();
+    const kinds = new Map(records.map((r) => [kindOf(r), r] as const).filter(([kind, r]) => r.event !== "message" || !events.has(kind)));
+    for (const kind of kinds.keys()) events.add(kind);
+    await inspect(url, async (page) => {
+      for (const [kind, { id }] of kinds) {
+        await page.evaluate((event) => void (location.hash = `#event=${event}`), id);
+        await page.waitForFunction((event) => document.querySelector("#details h2")?.textContent!.endsWith(` #${event}`), id, { timeout: 5000 }).catch(() => assert.fail(kind));
+      }
+    });
+  }
+  for (const kind of [/^crash/, /^start.*true$/, /^pause/, /^fault/, /^statement/, /^violation/, /^network.*partitioned/]) assert.ok([...events].some((event) => kind.test(event)), String(kind));
+});
+
+test("a click among overlapping bars chooses the request whose label it hits", () =>
+  inspect(viewUrl(batchReport().url, 0.07, 0.02), async (page) => {
+    const [label] = (await labelsOf(page)).filter((one) => one.startsWith("SET"));
+    const [canvas, row] = await Promise.all(["#lanes", "#gutter .client"].map(async (id) => (await page.locator(id).boundingBox())!));
+    for (const x of [20, 400]) {
+      await page.mouse.click(canvas.x + x, row.y + row.height / 2);
+      await waitForRender(page);
+      assert.deepEqual([`${await field(page, "command")} = v`, await field(page, "MID")], [label, "x-40"]);
+      assert.ok((await labelsOf(page)).includes(label));
+    }
+  }));
+
+test("a search shows its own request of a batch, and takes whole names and colons as they are", () =>
+  inspect(batchReport().url, async (page) => {
+    for (const [query, mid] of [["mid:x-4", "x-4"], ["key:user:17", "x-17"], ["user:23", "x-23"], ["X-31", "x-31"]]) {
+      assert.equal(await search(page, `type:propose ${query}`), 1);
+      assert.equal(await field(page, "MID"), mid, query);
+    }
+    for (const [query, count] of [["mid:x-4", 3], ["mid:X-4", 3], ["mid:x-", 81], ["key:user:1", 2], ["client:c001", 81], ["colour:red", 0], ["(", 0]] as const) assert.equal(await search(page, query), count, query);
+  }));
+
+test("a search finds decisions by the names of their acts and reasons", () =>
+  inspect(killed.url, async (page) => {
+    for (const name of ["refuses_pre_vote", "shorter_log", "grants_vote"]) {
+      const deciding = killed.records.filter((r) => r.decisions?.some((made: Record<string, string>) => made.act === name || made.because === name));
+      assert.deepEqual([await search(page, `type:${name}`), deciding.length > 0], [deciding.length, true], name);
+    }
+    assert.match(await text(page, "#details"), /\d{4} votes for/);
+  }));
+
+test("one click leads to the slowest request, and a key to the next ones", () =>
+  inspect(killed.url, async (page) => {
+    await showView(page, "Slowest");
+    assert.ok(await isInSight(page, '#details dt:text-is("latency") + dd'));
+    const listed = await page.locator("#details .requests .when").allTextContents();
+    assert.deepEqual([listed.length, listed[0]], [10, await field(page, "latency")]);
+    assert.match(listed[0], /^1\.\d+ s$/, "it has waited for an election");
+    await press(page, "s", "s", "Shift+S");
+    assert.equal(await field(page, "latency"), listed[1]);
+  }));
+
+test("the refusal before a failover is on the screen, and each event of its messages gives the reason", () =>
+  inspect(killed.url, async (page) => {
+    const refusal = killed.records.find((r) => r.decisions?.[0].act === "refuses_pre_vote" && r.replica === "0000")!;
+    const reason = "0000 refuses 0003 its pre-vote: both logs end in term 1";
+    assert.ok(await isInSight(page, `#details .decision:has-text("${reason}")`));
+    const causeOf = (record: typeof refusal) => killed.records.find((r) => r.id === record.cause)!;
+    const effects = (record: typeof refusal): (typeof refusal)[] => killed.records.filter((r) => r.cause === record.id).flatMap((r) => [r, ...(r.to === "raft" ? [] : effects(r))]);
+    assert.ok(effects(refusal).length >= 3);
+    for (const { id } of [causeOf(refusal), causeOf(causeOf(refusal)), ...effects(refusal)]) {
+      await page.evaluate((event) => void (location.hash = `#event=${event}`), id);
+      await page.waitForSelector(`#details h2:text-matches("#${id}$")`);
+      assert.ok((await text(page, "#details")).includes(reason), `#${id}`);
+    }
+  }));
+
+test("the arrow keys go through a menu, after which the shortcuts work, and a link has the present position", () =>
+  inspect(killed.url, async (page) => {
+    await page.focus('select[aria-label="Elections"]');
+    await press(page, "ArrowDown", "ArrowDown");
+    assert.match(await text(page, "#leader"), /term 2$/);
+    await press(page, "Shift+E");
+    assert.match(await text(page, "#leader"), /term 1$/);
+    await page.click("#play");
+    await page.waitForFunction(() => parseFloat(document.querySelector("#cursor-time")!.textContent!) > 1.8);
+    await page.keyboard.press("l");
+    await page.waitForSelector("#link[data-copied]");
+    assert.ok(Number(/at=([\d.]+)/.exec((await page.getAttribute("#link", "data-copied"))!)![1]) > 1.8);
+  }));
+
+test("each step of a diagnosis's script is a band, up to the next one", async () => {
+  const run = new ForeignRun();
+  for (let at = 100; at <= 1000; at += 100) run.heartbeat(at, "0000", 1);
+  for (const [at, note] of [[200, "0001 is cut off"], [300, "leader is 0000, according to 0002"], [500, "votes are delayed"], [700, "all messages arrive"]] as const) run.note(at, "fault", undefined, note);
+  await inspect(viewUrl(run.report("script", 1100).url, 0.45, 0.05), async (page) => {
+    assert.deepEqual((await page.locator('select[aria-label="Faults"] option').allTextContents()).slice(1), ["0.200000 s  0001 is cut off", "0.500000 s  votes are delayed"]);
+    assert.ok((await labelsOf(page)).includes("partitioned"));
+  });
+});
+
+test("short names differ", () => {
+  assert.deepEqual(shortNames(["a", "storage-node-1", "storage-node-2"], 8), ["a", "…-node-1", "…-node-2"]);
+  assert.deepEqual(shortNames(["kv-eu-west-1", "kv-us-west-1"], 8), ["kv-eu-w…", "kv-us-w…"]);
+  const awkward = ["production-eu-west-storage-1", "production-us-west-storage-1", "production-eu-west-storage-2"];
+  for (const names of [awkward, awkward.slice(0, 2)]) assert.equal(new Set(shortNames(names, 6).filter((name) => name.length <= 6)).size, names.length);
+});
