@@ -40,6 +40,7 @@ jobs:
           - server/scripts/harness --marked # includes the tests of server/scripts/upgrade
           - server/scripts/bench speed --rounds 1 --seconds 0.2
           - apt-get install -y -qq --no-install-recommends prometheus && scripts/page monitoring
+          - scripts/page firefox
           - scripts/package
           - scripts/package --arm64 --try
     uses: ./.github/workflows/run.yml
