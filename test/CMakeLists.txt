@@ -137,6 +137,11 @@ target_compile_options(bench_trace PRIVATE $<$<CONFIG:Release>:-O1>)
 troupe_precompile(bench_trace caf)
 add_dependencies(bench_trace troupe-replica)
 
+# test_cluster and run_chaos, for scripts/bench features.
+add_executable(bench_testkit bench/testkit.cpp)
+target_link_libraries(bench_testkit PRIVATE troupe_testkit troupe_options)
+target_compile_options(bench_testkit PRIVATE $<$<CONFIG:Release>:-O1>)
+
 troupe_fuzz(codec troupe_json)
 troupe_fuzz(snapshot troupe_state)
 troupe_fuzz(snapshot_file troupe_test_fixtures)

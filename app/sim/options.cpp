@@ -2,6 +2,7 @@
 
 #include "app/output_file.hpp"
 #include "protocol/quote.hpp"
+#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/scenario.hpp"
 
@@ -11,7 +12,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <fstream>
-#include <sched.h>
 #include <sstream>
 #include <unistd.h>
 
@@ -65,10 +65,8 @@ std::string check_executable(const fs::path& path) {
 
 /// Each job has five processes and a recording, so a large machine does not get one per core.
 std::size_t usable_cores() {
-  constexpr int max_default_jobs = 8;
-  cpu_set_t cores;
-  const int count = sched_getaffinity(0, sizeof cores, &cores) == 0 ? CPU_COUNT(&cores) : 1;
-  return static_cast<std::size_t>(std::clamp(count, 1, max_default_jobs));
+  constexpr std::size_t max_default_jobs = 8;
+  return std::min(testkit::chaos::core_count(), max_default_jobs);
 }
 
 std::vector<std::string> expand(const std::vector<std::string>& names) {

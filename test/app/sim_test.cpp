@@ -365,6 +365,23 @@ TEST_CASE("chaos prints a summary, and every event with --verbose") {
   CHECK(contains(verbose_run.err(), "seed 1: hash "));
 }
 
+TEST_CASE("chaos prints the same with any number of jobs, also when it stops at a failure") {
+  const temp_directory dir;
+  for (const std::vector<std::string>& search :
+       {std::vector<std::string>{TROUPE_SIM, "chaos", "--verbose"},
+        {FAILING_CHAOS, "--max-failures", "3", "--trace", "t.jsonl"}}) {
+    const auto output_with = [&](const char* jobs) {
+      auto arguments = search;
+      arguments.insert(arguments.end(), {"--seed", "1", "--runs", "8", "--for", "1", "--jobs", jobs});
+      const auto result = run_process(dir, arguments);
+      return result.err + result.out.substr(0, result.out.find("of virtual time in"));
+    };
+    const auto alone = output_with("1");
+    CHECK(contains(alone, "runs from seed 1"));
+    CHECK((output_with("4") == alone));
+  }
+}
+
 TEST_CASE("chaos accepts --shrink-reruns") {
   const temp_directory dir;
   simulator search(dir,

@@ -2,6 +2,7 @@
 
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
+#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 
 #include <fmt/format.h>
@@ -103,7 +104,7 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
   auto& command = add_chaos_subcommand(
       app, parsed->shared,
       {.example = "troupe-sim chaos --replica ./3700kvstore --runs 20 --shrink",
-       .default_jobs = "1; with --replica, one per core, up to 8",
+       .default_jobs = "one per core; with --replica, up to 8",
        .default_seconds = "2 to 20, or 8 to 16 with --replica",
        .faults =
            list_faults(testkit::chaos::replica_target()) +
@@ -129,6 +130,8 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
       ->group("");
   command.callback([&command, parsed, runner, &status] {
     const auto& given = parsed->scenario;
+    if (command.count("--jobs") == 0 && !parsed->shared.verbose) // whose events would have to wait in memory
+      parsed->shared.jobs = testkit::chaos::core_count();
     status = given.replica_argument.empty() ? run_in_process(command,
                                                              {parsed->shared, given.durable, given.history,
                                                               given.replication, parsed->runs_nodes},

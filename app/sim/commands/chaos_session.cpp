@@ -8,11 +8,11 @@
 #include "app/sim/system/parallel.hpp"
 #include "app/sim/system/stop_signal.hpp"
 #include "app/version.hpp"
+#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <deque>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -60,6 +60,12 @@ struct totals {
   }
 };
 
+struct finished_run {
+  testkit::chaos::schedule schedule;
+  testkit::chaos::run_result outcome{};
+  std::vector<std::string> events{}; ///< the lines of --verbose, if they have to wait for earlier runs
+};
+
 /// Uses the same time origin as schedules, traces and HTML reports.
 double seconds_since_start(instant time) { return in_seconds(time - actors::virtual_epoch); }
 
@@ -77,11 +83,12 @@ class chaos_session {
   int run() {
     const stop_signal stop(stop_signal::on_second_signal::exit_immediately);
     const auto start_time = std::chrono::steady_clock::now();
-    parallel_for(options_.runs, options_.jobs, [&](std::size_t run_index) {
-      run_seed(first_seed_ + run_index);
-      const std::lock_guard lock(mutex_);
-      return failed_.size() < options_.max_failures && !stop_requested(stop.descriptor());
-    });
+    testkit::chaos::run_in_order(
+        options_.runs, options_.jobs, [this](std::size_t index) { return run_seed(first_seed_ + index); },
+        [&](const finished_run& run) {
+          add(run);
+          return failed_.size() < options_.max_failures && !stop_requested(stop.descriptor());
+        });
     console_.end_progress();
     const bool interrupted = stop_requested(stop.descriptor());
     const auto wall_time = std::chrono::steady_clock::now() - start_time;
@@ -126,20 +133,27 @@ class chaos_session {
     return schedule;
   }
 
-  void run_seed(std::uint64_t seed) {
-    const auto schedule = schedule_of(seed);
+  /// Thread-safe if there are several runs.
+  finished_run run_seed(std::uint64_t seed) {
+    finished_run run{schedule_of(seed)};
     testkit::chaos::event_logger logger;
     if (options_.verbose)
       logger = [&](instant time, const std::string& text) {
-        console_.line(fmt::format("{:.6f} {}", seconds_since_start(time), text));
+        auto line = fmt::format("{:.6f} {}", seconds_since_start(time), text);
+        options_.jobs > 1 && options_.runs > 1 ? run.events.push_back(std::move(line)) : console_.line(line);
       };
-    const auto outcome = run_with_outputs(schedule, logger);
-    {
-      const std::lock_guard lock(mutex_);
-      totals_.add(schedule, outcome);
-      if (!outcome.passed())
-        failed_.emplace(seed, outcome.violated_invariant());
-    }
+    run.outcome = run_with_outputs(run.schedule, logger);
+    return run;
+  }
+
+  void add(const finished_run& run) {
+    const auto& [schedule, outcome, events] = run;
+    const auto seed = schedule.seed;
+    for (const auto& line : events)
+      console_.line(line);
+    totals_.add(schedule, outcome);
+    if (!outcome.passed())
+      failed_.emplace(seed, outcome.violated_invariant());
     if (!subject_.history.empty())
       try_write(write_errors_, [&] { write_history(outcome.history, subject_.history); });
     if (options_.verbose)
@@ -314,8 +328,7 @@ class chaos_session {
   std::uint64_t first_seed_ = 0;
   std::vector<std::string> write_errors_; ///< single run only
   bool trace_failed_ = false;             ///< single run only
-  std::atomic<std::size_t> reports_ = 0;
-  std::mutex mutex_; ///< guards the members below
+  std::size_t reports_ = 0;
   totals totals_;
   std::map<std::uint64_t, std::string> failed_; ///< seed -> violated invariant
 };
