@@ -163,12 +163,6 @@ struct snapshot_written {
   TROUPE_FIELDS("snapshot_written", error);
 };
 
-/// A batch of requests. Datagrams arrive singly, as `client_request`.
-struct client_requests {
-  std::vector<client_request> list;
-  TROUPE_FIELDS("client_requests", list);
-};
-
 /// Newly committed entries, to be applied in order.
 struct committed {
   std::vector<raft::entry_ptr> entries;

@@ -16,8 +16,6 @@ class peer_link {
   /// Sends to one peer, or broadcasts if `to` is `no_replica`. Never blocks. May drop the message, since Raft
   /// retransmits.
   virtual void send(replica_id to, peer_message message) = 0;
-  /// Whether this is the course's protocol, which carries no log time, and only messages of limited size.
-  virtual bool is_course_protocol() const { return false; }
 };
 
 /// A peer message and its sender.
@@ -33,12 +31,12 @@ class replica_transport : public peer_link {
  public:
   /// Sends a reply to the client in its request id. Never blocks.
   virtual void send_reply(client_reply reply) = 0;
-  /// Parses and validates a datagram. A transport within one process has none, and need not override this.
-  virtual inbound_message decode(std::string_view /*bytes*/) { return {}; }
+  /// Parses and validates a datagram.
+  virtual inbound_message decode(std::string_view bytes) = 0;
   /// Announces this replica at startup, if the protocol requires it.
-  virtual void send_hello() {}
+  virtual void send_hello() = 0;
   /// Sets the leader id that the course protocol includes in every message.
-  virtual void set_leader(replica_id) {}
+  virtual void set_leader(replica_id leader) = 0;
 };
 
 } // namespace troupe

@@ -27,7 +27,6 @@ class json_transport : public replica_transport {
   json_transport(codec message_codec, transport& out, std::function<void(const std::string&)> warn);
 
   void send(replica_id to, peer_message message) override;
-  bool is_course_protocol() const override { return true; }
   void send_reply(client_reply reply) override;
   inbound_message decode(std::string_view bytes) override;
   void send_hello() override;

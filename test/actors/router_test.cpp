@@ -458,18 +458,6 @@ TEST_CASE("router: forwards a flush to Raft after earlier proposals") {
   CHECK(fixture.flush_path() == std::vector<std::string_view>{"raft"});
 }
 
-TEST_CASE("router: a batch of requests reaches Raft as a batch") {
-  router_fixture fixture;
-  fixture.set_leader(self, 1);
-  fixture.tell(fixture.handles().router,
-               client_requests{{make_put("1"), make_get("2"), make_put("1"), make_put("3"), make_get("4")}});
-  const auto proposals = fixture.take_one<raft::propose>().requests;
-  REQUIRE(proposals.size() == 2); // one request was a duplicate
-  CHECK(proposals[0] == encode_request(make_put("1")));
-  CHECK(proposals[1] == encode_request(make_put("3")));
-  CHECK(fixture.take_one<read_requests>().ids.size() == 2);
-}
-
 TEST_CASE("router: an answer of Raft to nothing that it has asked stops the replica") {
   router_fixture fixture;
   std::string expected;
