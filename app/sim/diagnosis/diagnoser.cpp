@@ -29,6 +29,9 @@ constexpr std::size_t max_stories = 3;
 /// A scenario that is bound to fail ends after so many further retries. They still show the loop.
 constexpr std::uint64_t max_futile_retries = 2'000;
 
+/// A storm has at least so many messages, and so many for each replica and second.
+constexpr std::uint64_t min_storm_messages = 20'000, storm_rate = 2'000;
+
 struct played_run {
   process_outcome outcome;
   diagnosis::script_log script;
@@ -175,7 +178,6 @@ class diagnoser {
 
   /// A storm shows nothing new after its first messages, and would take minutes to reach the limit of a run.
   void end_at_storm(const experiment& item, process_settings& settings) {
-    static constexpr std::uint64_t min_messages = 20'000, per_replica_and_second = 2'000;
     const auto elapsed = std::make_shared<duration>();
     settings.is_cancelled = [this, elapsed](duration time) {
       *elapsed = time;
@@ -185,7 +187,7 @@ class diagnoser {
                                                    const course::run_stats& stats) {
       const auto seconds =
           static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::seconds>(*elapsed).count());
-      if (stats.total_msgs < std::max(min_messages, seconds * scenario.replicas * per_replica_and_second))
+      if (stats.total_msgs < std::max(min_storm_messages, seconds * scenario.replicas * storm_rate))
         return false;
       const auto commonest =
           std::ranges::max_element(stats.msgs_by_type, {}, [](const auto& type) { return type.second; });
@@ -264,6 +266,8 @@ class diagnoser {
     };
     auto& known = settings_.protocol;
     play_early(experiments_for({purpose::first_look, purpose::survey}));
+    if (has_reported_storm_) // it would come again in each of the many further runs
+      settings_.max_packets = min_storm_messages;
     known = diagnosis::recognize(read({purpose::survey}).empty() ? read({purpose::first_look})
                                                                  : read({purpose::survey}),
                                  options_.protocol);

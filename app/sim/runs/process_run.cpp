@@ -46,6 +46,11 @@ course::scenario scenario_of(const run_plan& plan) {
   return needs_checks ? course::with_linearizability_checks(config, plan.seed) : config;
 }
 
+course::scenario with_max_packets(course::scenario config, std::uint64_t limit) {
+  config.max_packets = std::min(config.max_packets, limit);
+  return config;
+}
+
 /// Without a disk, troupe-replica would come back without its log and its vote.
 bool has_restart(const course::scenario& config) {
   return std::ranges::count(config.events, course::event_type::restart, &course::event::type) > 0;
@@ -54,7 +59,8 @@ bool has_restart(const course::scenario& config) {
 class process_run final : process_listener {
  public:
   process_run(const run_plan& plan, const process_settings& settings, run_observer& observer)
-      : plan_(plan), settings_(settings), observer_(observer), scenario_(scenario_of(plan)),
+      : plan_(plan), settings_(settings), observer_(observer),
+        scenario_(with_max_packets(scenario_of(plan), settings.max_packets)),
         data_(plan.durable || has_restart(scenario_) ? std::make_unique<scratch_directory>(settings.guard)
                                                      : nullptr),
         start_{std::chrono::steady_clock::now().time_since_epoch()}, cluster_(start_cluster()),

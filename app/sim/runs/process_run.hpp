@@ -30,6 +30,7 @@ struct process_settings {
   std::function<std::vector<std::string>(replica_id)> environment = {};
   /// See course::simulation_options::adversary.
   std::function<std::unique_ptr<course::adversary>()> make_adversary = {};
+  std::uint64_t max_packets = course::max_packets_limit; ///< lowers that of the scenario
   diagnosis::protocol protocol = {};
   diagnosis::protocol_check* protocol_check = nullptr; ///< if set, it gets each run that is analyzed
   bool recognizes_protocol = true;                     ///< whether each run completes `protocol` for itself
