@@ -49,6 +49,8 @@ void virtual_disk::store_some_entries() {
   for (auto& change : std::exchange(unsynced_entries_, {}))
     if (rng_.bernoulli(0.5))
       apply(change, durable_entries_);
+    else
+      has_dropped_changes_ = true;
 }
 
 void virtual_disk::reset_after_exit() {
@@ -299,7 +301,11 @@ void virtual_disk::remove(const std::string& name) {
 void virtual_disk::sync_directory() {
   if (is_next_failing())
     store_some_entries();
-  if (begin_operation(".") && !ignores_syncs_ && !std::exchange(unsynced_entries_, {}).empty())
+  if (!begin_operation(".") || ignores_syncs_ || unsynced_entries_.empty())
+    return;
+  for (const auto& change : std::exchange(unsynced_entries_, {}))
+    apply(change, durable_entries_);
+  if (std::exchange(has_dropped_changes_, false))
     durable_entries_ = entries_;
 }
 

@@ -123,6 +123,7 @@ class virtual_disk : public disk::file_system {
   directory_entries entries_;
   directory_entries durable_entries_;
   std::vector<directory_change> unsynced_entries_;
+  bool has_dropped_changes_ = false; ///< `durable_entries_` may lack more than those
   std::size_t operations_ = 0;
   std::size_t interrupt_at_ = 0; ///< 0: never
   std::function<void()> on_interrupt_;
