@@ -125,8 +125,8 @@ instant applier::take_step(work_kind kind, instant began_at) {
     hash_part();
     break;
   }
-  if (is_part(kind) && kind != work_kind::load)
-    after_call(state_call::save_part);
+  if (is_part(kind))
+    after_call(kind == work_kind::load ? state_call::load_part : state_call::save_part);
   const auto ended_at = now();
   scheduler_.charge(kind, ended_at - began_at);
   if (kind == work_kind::entry) {

@@ -10,7 +10,7 @@
 namespace troupe::actors {
 
 /// The kinds of calls of a state machine that a simulator can make take time.
-enum class state_call { apply, read, load, save_part };
+enum class state_call { apply, read, load, save_part, load_part };
 
 /// The actor that owns a node's replicated state, and runs all code of the state machine. It executes entries
 /// and reads, answers its own node's callers, and saves, loads and hashes the state in parts.

@@ -21,6 +21,7 @@ troupe_library(troupe_history INSTALL
     history/write.cpp
     replay/machine_checker.cpp
     replay/replay.cpp
+    replay/upgrade_checker.cpp
   PUBLIC troupe_protocol
   PRIVATE troupe_json troupe_rapidjson)
 

@@ -22,6 +22,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     node_cluster_members.cpp
     node_cluster_operations.cpp
     node_cluster_options.cpp
+    node_cluster_programs.cpp
     simulated_node.cpp
     test_cluster.cpp
     test_registration.cpp
@@ -51,6 +52,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/replica_target.cpp
     chaos/sustained_load.cpp
     chaos/troubled_member.cpp
+    chaos/upgrades.cpp
   PUBLIC troupe_course troupe_history troupe_node_runtime troupe_raft_invariants)
 target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${troupe_version}")
 

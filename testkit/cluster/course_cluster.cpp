@@ -27,6 +27,7 @@ course_cluster::course_cluster(cluster_setup options)
   check_usage(options.timeout == cluster_options{}.timeout &&
                   options.max_call_time == cluster_options{}.max_call_time,
               "a course replica has neither timeout nor max_call_time", "option wire");
+  check_usage(options.version == 1, "only nodes have versions", "option version");
   check_usage(!options.restored, "only nodes can be restored", "option restored");
   if (recorder())
     network().on_take([this](const auto& message) {
@@ -220,7 +221,7 @@ std::vector<std::string> course_cluster::find_violations(request_id& current) {
     return violations();
   if (auto violation = find_late_retry(current)) // the replay would blame the replies that follow from it
     return violations_after(std::move(*violation), current);
-  return check_replay(committed(), observations(), current);
+  return check_replay({observations(), committed(), settings().make_state}, current);
 }
 
 /// Finds a write that has entered the log again after the replicas had evicted its reply.

@@ -1,8 +1,10 @@
 #include "testkit/cluster/machine_chaos.hpp"
 
 #include "protocol/quote.hpp"
+#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
+#include "testkit/cluster/chaos/upgrades.hpp"
 
 #include <fmt/format.h>
 
@@ -18,6 +20,8 @@ namespace {
 /// Distinct from the streams in chaos/schedule.cpp.
 constexpr std::uint64_t command_rng_stream = 208;
 constexpr std::uint64_t log_clock_rng_stream = 209;
+/// With a previous program, one run in so many still founds its cluster with the new one.
+constexpr std::uint64_t fresh_start_interval = 8;
 constexpr std::size_t max_shrink_reruns = 500;
 constexpr std::size_t max_sequence_reruns = 3'000; // a single replica without faults is fast
 constexpr std::size_t confirming_reruns = 5;
@@ -56,12 +60,18 @@ void add_log_clock_steps(chaos::schedule& plan) {
 
 /// The node's schedule for this seed, with another state machine and other commands.
 chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
-  auto plan = chaos::generate_schedule(seed, {.faults = {}, .target = &chaos::node_target()});
+  auto plan =
+      chaos::generate_schedule(seed, {.faults = {}, .target = &chaos::node_target(), .has_upgrades = false});
   plan.setup.make_state = options.make_state;
   plan.setup.invariant = options.invariant;
   plan.has_custom_state = true;
   // The state may have any size. In the schedule's tiny chunks, a large one would look like a stall.
   plan.setup.router.snapshot_chunk_bytes = actors::router_options{}.snapshot_chunk_bytes;
+  plan.setup.version = options.version;
+  if (options.make_previous_state && seed % fresh_start_interval != 0) {
+    plan.setup.previous = {options.make_previous_state, options.previous_version};
+    chaos::add_upgrades(plan);
+  }
   add_log_clock_steps(plan);
   random_source rng(seed, command_rng_stream);
   auto make_command = options.make_command; // NOLINT(performance-unnecessary-copy-initialization): has state
@@ -161,6 +171,7 @@ void blame_nondeterminism(const trial& run, chaos::run_result& failed) {
 struct failed_trial {
   trial run;
   chaos::run_result result;
+  std::string trace_path{}; ///< only before shrinking
 };
 
 /// Keeps the result of the last rerun that failed, because a state machine that is not deterministic might
@@ -209,15 +220,29 @@ chaos_failure shrink_failure(const failed_trial& failed) {
 std::optional<chaos_failure> run_chaos(const chaos_options& options) {
   check_usage(options.make_state && options.make_command, "make_state and make_command must be set");
   check_usage(options.runs > 0, "runs is 0, so nothing would be tested");
+  check_usage(!options.make_previous_state || options.previous_version <= options.version,
+              "previous_version is higher than version");
   const bool is_replay = !options.keep.empty();
-  for (std::size_t run = 0; run < (is_replay ? 1 : options.runs); ++run) {
+  const auto run_seed = [&,
+                         adopt_test = share_current_test()](std::size_t run) -> std::optional<failed_trial> {
+    adopt_test();
     auto plan = make_schedule(options, options.seed + run);
-    const auto chosen = is_replay ? apply_keep(std::move(plan), options.keep) : trial{std::move(plan)};
-    const auto path = create_trace_in_directory(chosen.plan.seed);
-    if (auto result = run_trial(chosen, path); !result.passed())
-      return is_replay ? make_failure(chosen, result, path) : shrink_failure({chosen, std::move(result)});
-  }
-  return std::nullopt;
+    auto chosen = is_replay ? apply_keep(std::move(plan), options.keep) : trial{std::move(plan)};
+    auto path = create_trace_in_directory(chosen.plan.seed);
+    auto result = run_trial(chosen, path);
+    if (result.passed())
+      return std::nullopt;
+    return failed_trial{std::move(chosen), std::move(result), std::move(path)};
+  };
+  std::optional<failed_trial> failed;
+  chaos::run_in_order(is_replay ? 1 : options.runs, options.jobs == 0 ? chaos::core_count() : options.jobs,
+                      run_seed, [&](std::optional<failed_trial> next) {
+                        failed = std::move(next);
+                        return !failed;
+                      });
+  if (!failed)
+    return std::nullopt;
+  return is_replay ? make_failure(failed->run, failed->result, failed->trace_path) : shrink_failure(*failed);
 }
 
 } // namespace troupe::testkit

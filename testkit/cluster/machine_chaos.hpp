@@ -37,6 +37,13 @@ struct chaos_options {
   /// Optional. A run that breaks it fails with the violation "custom invariant", and is shrunk like any
   /// other.
   state_invariant invariant{};
+  std::uint32_t version = 1; ///< of `make_state`; see `node_options`
+  /// Optional. Most runs then begin with this program, and upgrade and downgrade nodes among their faults.
+  state_machine_factory make_previous_state{};
+  std::uint32_t previous_version = 1; ///< at most `version`
+  /// The number of runs at a time; 0: one for each core. The result is the same. With more than 1, all the
+  /// functions above and the state machines run on several threads, so they must share no variable.
+  std::size_t jobs = 1;
 };
 
 /// A run that has failed.
@@ -54,7 +61,8 @@ struct chaos_failure {
 /// Runs the state machine in random clusters of nodes, under random faults. Stops at the first run that
 /// fails, and shrinks it. Returns nullopt if all runs pass. Exceptions from the two functions propagate. If
 /// `TROUPE_TRACE_DIR` is set, each run leaves a trace there, and so does the shrunk one.
-/// @throws usage_error if a function is missing, `runs` is 0, `keep` is malformed, or `test_cluster::submit`
+/// @throws usage_error if a function is missing, `runs` is 0, a version is invalid, `keep` is malformed, or
+/// `test_cluster::submit`
 ///         rejects a command
 std::optional<chaos_failure> run_chaos(const chaos_options& options);
 

@@ -250,41 +250,42 @@ std::vector<replay::observation> networked_cluster::observations() const {
   return all;
 }
 
-std::vector<std::string> networked_cluster::check_replay(const std::vector<raft::entry_ptr>& log,
-                                                         const std::vector<replay::observation>& observed,
+std::vector<std::string> networked_cluster::check_replay(const replay::recorded_run& run,
                                                          request_id& current) {
   auto result = violations();
   current = {};
-  const auto replayed = settings().make_state();
-  auto mismatches = replay::check(observed, log, *replayed, &current);
-  if (auto cause = !mismatches.empty() && result.empty() ? explain_mismatches(log, observed) : std::nullopt)
+  const auto replayed = run.make_state();
+  auto mismatches = replay::check(run.observations, run.log, *replayed, &current, run.versions);
+  if (auto cause = !mismatches.empty() && result.empty() ? explain_mismatches(run) : std::nullopt)
     mismatches = {std::move(*cause)};
   for (auto& violation : mismatches)
     result.push_back(trace_with_cause(std::move(violation.text), violation.request));
   current = {};
-  if (auto violation = invariant_ ? find_broken_invariant(log, current) : std::nullopt)
+  if (auto violation = invariant_ ? find_broken_invariant(run, current) : std::nullopt)
     result.push_back(trace_with_cause(std::move(*violation), current));
   current = {};
-  if (result.empty())
+  if (result.empty() && run.has_final_state)
     if (auto violation = compare_with_replay(*replayed))
       result.push_back(std::move(*violation));
   return result;
 }
 
 /// Replays the log, which has every state that a replica has had.
-std::optional<std::string> networked_cluster::find_broken_invariant(const std::vector<raft::entry_ptr>& log,
+std::optional<std::string> networked_cluster::find_broken_invariant(const replay::recorded_run& run,
                                                                     request_id& current) const {
-  const auto machine = settings().make_state();
+  const auto machine = run.make_state();
+  if (const auto& given = *machine, &known = *initial_state_; typeid(given) != typeid(known))
+    return std::nullopt;
   if (const auto error = invariant_(*machine))
     return "custom invariant: in the initial state: " + *error;
   std::set<request_id> applied;
-  for (const auto& entry : log) {
+  for (const auto& entry : run.log) {
     const auto request = decode_request(*entry);
     if (!request || !applied.insert(request->id).second)
       continue;
     current = request->id;
     const actors::running_command running(request->command);
-    machine->apply(request->command, {entry->index, entry->term, entry->time, request->id});
+    machine->apply(request->command, run.versions.context_of(*entry, request->id));
     if (const auto error = invariant_(*machine))
       return fmt::format("custom invariant: after {} ({} of {}, entry {}): {}",
                          printable(to_string(request->command)), request->id.mid, request->id.client,

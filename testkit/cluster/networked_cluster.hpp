@@ -5,7 +5,7 @@
 // Unstable: this header, and those that it includes, may change in any release.
 
 #include "testkit/check/history/history.hpp"
-#include "testkit/check/replay/replay.hpp"
+#include "testkit/check/replay/upgrade_checker.hpp"
 #include "testkit/cluster/replica_cluster.hpp"
 #include "testkit/cluster/virtual_network.hpp"
 
@@ -28,6 +28,8 @@ struct cluster_setup : cluster_options {
   bool sends_any_command = false;
   /// What a crash report says about the run, instead of `describe_run`.
   std::string description{};
+  /// If set, nodes begin with this program instead of `make_state`; see `node_cluster::install`.
+  std::optional<replay::program> previous{};
 };
 
 /// Throws the `usage_error` for a call or an option that only course replicas have.
@@ -96,8 +98,7 @@ class networked_cluster : public replica_cluster {
   /// @param current  set to the request that a state machine is executing, so that an exception has a cause
   virtual std::vector<std::string> find_violations(request_id& current) = 0;
   /// May name one cause of all replies that a replay does not confirm.
-  virtual std::optional<replay::violation> explain_mismatches(const std::vector<raft::entry_ptr>&,
-                                                              const std::vector<replay::observation>&) const {
+  virtual std::optional<replay::violation> explain_mismatches(const replay::recorded_run&) const {
     return std::nullopt;
   }
 
@@ -113,9 +114,7 @@ class networked_cluster : public replica_cluster {
   static bool is_replayable(const std::vector<raft::entry_ptr>& log);
   std::vector<replay::observation> observations() const;
   /// Returns the violations so far, and those that a replay of the log shows.
-  std::vector<std::string> check_replay(const std::vector<raft::entry_ptr>& log,
-                                        const std::vector<replay::observation>& observed,
-                                        request_id& current);
+  std::vector<std::string> check_replay(const replay::recorded_run& run, request_id& current);
   /// Returns the violations so far, with their cause in front.
   std::vector<std::string> violations_after(std::string cause, const request_id& request);
 
@@ -128,7 +127,7 @@ class networked_cluster : public replica_cluster {
 
  private:
   std::vector<std::string> find_violations_or_exception();
-  std::optional<std::string> find_broken_invariant(const std::vector<raft::entry_ptr>& log,
+  std::optional<std::string> find_broken_invariant(const replay::recorded_run& run,
                                                    request_id& current) const;
   std::string trace_with_cause(std::string violation, const request_id& request);
   std::optional<std::string> compare_with_replay(state_machine& replayed);

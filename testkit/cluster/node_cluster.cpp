@@ -20,8 +20,13 @@ constexpr std::uint64_t session_rng_stream = 105; ///< distinct from those of th
 node_cluster::node_cluster(cluster_setup options)
     : networked_cluster(complete_for_nodes(options), virtual_network::traffic::streams_of_nodes,
                         [](replica_id, replica_id, const std::string&, instant) {}),
-      restored_(std::move(options.restored)), request_timeout_(options.timeout),
-      max_call_time_(options.max_call_time), session_rng_(options.seed, session_rng_stream) {
+      restored_(std::move(options.restored)), is_restored_(restored_ != nullptr),
+      request_timeout_(options.timeout), max_call_time_(options.max_call_time),
+      session_rng_(options.seed, session_rng_stream) {
+  if (const auto& previous = options.previous)
+    add_program(previous->make_state, previous->version, "option make_previous_state");
+  add_program(settings().make_state, options.version, "option version");
+  first_version_ = restored_ ? restored_->version : programs_.front().version;
   medium_ = std::make_shared<connection_medium>(connection_medium{
       *this, network_,
       [this](replica_id from, replica_id to, std::string_view type, std::size_t bytes,
@@ -106,7 +111,7 @@ void node_cluster::reset_connections(replica_id id) {
 
 void node_cluster::set_call_times(replica_id id, call_times times) {
   controlled_node(id);
-  for (const auto time : {times.apply, times.read, times.load, times.save_part})
+  for (const auto time : {times.apply, times.read, times.load, times.save_part, times.load_part})
     check_duration("a time", time, {}, max_delay);
   if (std::exchange(machines_[id.value].times, times) == times)
     return;
@@ -181,12 +186,17 @@ request_number node_cluster::send_request(command cmd, replica_id client, replic
   auto& tracked = requests_[number];
   tracked.last_target = to == no_replica ? choose_node(client) : to;
   tracked.attempts = 1;
+  request_programs_.push_back(machines_[tracked.last_target.value].program);
   if (auto* const node = node_at(tracked.last_target))
     tracked.mid = node->submit(number);
   else
     complete(number, {outcome::no_effect, "all nodes are down"});
   by_mid_.emplace(tracked.mid, number);
   return number;
+}
+
+bool node_cluster::is_read_for_its_node(request_number number) const {
+  return programs_[request_programs_[number]].initial_state->is_read(requests_[number].command);
 }
 
 void node_cluster::trace_submission(request_number number, const std::string& mid) {
@@ -230,11 +240,12 @@ void node_cluster::abandon(request_number number) {
 std::optional<std::string> node_cluster::execute_until(command cmd, instant deadline, call_name call) {
   constexpr duration pause = std::chrono::milliseconds(100);
   do {
-    const auto& tracked = requests_[submit(cmd, first_client, no_replica, {}, call)];
+    const auto number = submit(cmd, first_client, no_replica, {}, call);
+    const auto& tracked = requests_[number];
     run_until([&] { return tracked.outcome.has_value(); }, deadline);
     if (tracked.outcome == outcome::ok)
       return tracked.reply->value;
-    if (tracked.outcome == outcome::unknown && !is_read(cmd))
+    if (tracked.outcome == outcome::unknown && !is_read_for_its_node(number))
       break; // it would be executed twice
     run_until(std::min(now() + pause, deadline));
   } while (now() < deadline);

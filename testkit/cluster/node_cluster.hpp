@@ -27,7 +27,16 @@ class node_cluster final : public networked_cluster {
   static constexpr std::string_view node_has_crashed = "the node has crashed";
   /// How often a node has queued a request on a connection that still held a copy of it.
   std::size_t requests_queued_twice() const;
-  std::vector<raft::entry_ptr> executed_log() const override;
+  std::vector<raft::entry_ptr> executed_log() const override { return replay_sessions().run.log; }
+
+  /// Chooses the program for a machine's next starts, and for new machines. The programs are numbered from 0:
+  /// the option `previous` if it is set, the option `make_state`, and those of `restart`.
+  void install(replica_id id, std::size_t program);
+  const replay::program& program_of(replica_id id) const { return programs_[machines_.at(id.value).program]; }
+  /// The version according to the committed log.
+  std::uint32_t cluster_version() const;
+  /// Sets a callback for each node that stops because its program is too old. It may use the cluster.
+  void on_refusal(std::function<void(replica_id)> callback) { set_hook(on_refusal_, std::move(callback)); }
 
   /// What has become of an administrative command.
   struct admin_call {
@@ -56,6 +65,7 @@ class node_cluster final : public networked_cluster {
   replica_id elect(duration timeout = default_timeout) override;
   bool has_converged() const override;
   void wipe(replica_id id) override;
+  void restart(replica_id id, state_machine_factory make_state, std::uint32_t version);
   void reset_connections(replica_id id);
   void set_call_times(replica_id id, call_times times);
   node_status status(replica_id id) const;
@@ -65,6 +75,7 @@ class node_cluster final : public networked_cluster {
   loaded_state load_directory(replica_id id);
   reply with_state(replica_id at, state_function function, freshness wanted);
   reply backup(replica_id at, const std::string& file);
+  reply snapshot(replica_id at);
   loaded_state load_backup(const std::string& file) const;
   void on_status(std::function<void(replica_id, const node_status&)> callback);
 
@@ -74,10 +85,25 @@ class node_cluster final : public networked_cluster {
   /// What a node's machine has besides a `virtual_node`.
   struct machine {
     std::string name;
+    std::size_t program = 0;
     std::string cluster_name{}; ///< of its directory; empty until that has an id
     std::string stop_reason{};  ///< why its last process has stopped itself
     bool lists_only_founders = false;
     call_times times{};
+  };
+
+  struct installed_program : replay::program {
+    std::unique_ptr<state_machine> initial_state{}; ///< tells reads from writes
+  };
+  struct backup_call {
+    instant called_at;
+    std::size_t program;
+    std::shared_ptr<const admin_call> result;
+  };
+  /// What a replay of the sessions shows. The run has only its log and its versions.
+  struct executed_writes {
+    replay::recorded_run run;
+    replay::compared_programs programs;
   };
 
   static constexpr std::string_view application = "test";
@@ -91,6 +117,8 @@ class node_cluster final : public networked_cluster {
   simulated_node* node_at(replica_id id) const;
   void empty_directory(virtual_node& node);
   void restore_first_node(loaded_state state);
+  std::size_t add_program(state_machine_factory make_state, std::uint32_t version, call_name call);
+  bool on_older_program(replica_id id);
 
   // ---- members
   bool on_fatal(virtual_node& node, const std::string& reason) override;
@@ -117,17 +145,25 @@ class node_cluster final : public networked_cluster {
 
   // ---- checks
   std::vector<std::string> find_violations(request_id& current) override;
-  std::optional<replay::violation>
-  explain_mismatches(const std::vector<raft::entry_ptr>& log,
-                     const std::vector<replay::observation>& observed) const override;
+  std::optional<replay::violation> explain_mismatches(const replay::recorded_run& run) const override;
+  executed_writes replay_sessions() const;
+  std::map<std::size_t, replay::recorded_run> runs_of_programs(const executed_writes& executed) const;
+  void leave_out_other_programs(replay::recorded_run& run, std::size_t program) const;
   std::optional<std::string> check_order_of_writes(const std::vector<raft::entry_ptr>& log,
                                                    request_id& current) const;
-  std::optional<std::string> check_backups(const std::vector<raft::entry_ptr>& log) const;
-  loaded_state parse_backup(const std::string& contents) const;
+  std::optional<std::string> check_backups(const replay::recorded_run& run, std::size_t program,
+                                           const std::vector<raft::entry_ptr>& whole_log) const;
+  bool is_read_for_its_node(request_number number) const;
 
   std::shared_ptr<loaded_state> restored_; ///< until the founding
   std::function<void(replica_id, const node_status&)> on_status_;
-  std::vector<std::pair<instant, std::shared_ptr<const admin_call>>> backups_; ///< with the time of each call
+  std::function<void(replica_id)> on_refusal_;
+  std::vector<backup_call> backups_;
+  bool is_restored_;
+  std::uint32_t first_version_ = 1; ///< of the cluster
+  std::vector<installed_program> programs_;
+  std::size_t latest_program_ = 0;            ///< that has been installed
+  std::vector<std::size_t> request_programs_; ///< by request: the program of its node at the submission
   std::vector<machine> machines_;
   duration founding_delay_{0};
   std::chrono::milliseconds log_clock_steps_{0}; ///< their sum

@@ -21,55 +21,128 @@ actors::node_sessions::verdict replayed_verdict(actors::node_state& state, const
   return actors::node_sessions::verdict::execute;
 }
 
+/// Lets a `node_state` execute its writes on all programs.
+struct all_programs : small_state_machine<all_programs> {
+  explicit all_programs(replay::compared_programs& compared) : programs(&compared) {}
+  bool is_read(const command&) const override { return false; }
+  std::string read(const command&, wall_time) override { return ""; }
+  std::string apply(const command& cmd, const apply_context& ctx) override {
+    return programs->apply(cmd, ctx);
+  }
+  void save(std::string&) const {}
+  void load(snapshot_parser&) {}
+
+  replay::compared_programs* programs;
+};
+
+void replace_by_no_op(raft::entry_ptr& entry) {
+  entry =
+      std::make_shared<const raft::entry>(raft::entry{entry->term, entry->index, raft::no_op{}, entry->time});
+}
+
+loaded_state parse_backup(const std::string& contents, std::string_view application,
+                          const state_machine_factory& make_state) {
+  virtual_disk files(random_source(0, 0));
+  const auto file = files.open_new("backup");
+  file->write(0, contents);
+  return actors::read_backup(*file, "a backup", application, make_state);
+}
+
 } // namespace
 
 std::vector<std::string> node_cluster::find_violations(request_id& current) {
-  const auto log = executed_log();
-  auto observed = observations();
-  for (request_number number = 0; number < requests_.size(); ++number)
-    observed[number].id.client = to_string(
-        submitters_.contains(number) ? submitters_.at(number) : member_of(requests_[number].last_target));
-  // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
-  if (is_replayable(log))
-    if (auto violation = replay::check_machine(observed, log, settings().make_state))
-      return violations_after(std::move(violation->text), violation->request);
-  compare_replicas();
-  if (!is_replayable(log))
+  if (!is_replayable(committed())) {
+    compare_replicas();
     return violations();
-  if (auto violation = check_order_of_writes(log, current)) // the replay would blame the replies instead
+  }
+  auto executed = replay_sessions();
+  executed.programs.finish();
+  const auto runs = runs_of_programs(executed);
+  // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
+  for (const auto& [program, run] : runs)
+    if (auto violation = replay::check_machine(run))
+      return violations_after(runs.size() == 1 ? std::move(violation->text)
+                                               : fmt::format("{} (in a program of version {})",
+                                                             violation->text, programs_[program].version),
+                              violation->request);
+  if (const auto& difference = executed.programs.difference())
+    return violations_after(difference->text, difference->request);
+  compare_replicas();
+  if (auto violation = check_order_of_writes(executed.run.log, current)) // a replay would blame the replies
     return violations_after(std::move(*violation), current);
-  auto result = check_replay(log, observed, current);
-  if (auto violation = result.empty() ? check_backups(log) : std::nullopt)
-    result.push_back(std::move(*violation));
-  return result;
+  for (const auto& [program, run] : runs) {
+    if (auto result = check_replay(run, current); !result.empty())
+      return result;
+    if (auto violation = check_backups(run, program, executed.run.log))
+      return {std::move(*violation)};
+  }
+  return {};
 }
 
 /// The nodes agree with each other, so the cause may be that the replay has run at another time.
-std::optional<replay::violation>
-node_cluster::explain_mismatches(const std::vector<raft::entry_ptr>& log,
-                                 const std::vector<replay::observation>& observed) const {
-  return has_custom_state() ? replay::find_irreproducible_read(observed, log, *settings().make_state())
-                            : std::nullopt;
+std::optional<replay::violation> node_cluster::explain_mismatches(const replay::recorded_run& run) const {
+  return has_custom_state() ? replay::find_irreproducible_read(run) : std::nullopt;
 }
 
-/// It replays the sessions, and so depends on their code. `check_order_of_writes` does not.
-std::vector<raft::entry_ptr> node_cluster::executed_log() const {
-  auto log = committed();
-  actors::node_state replayed(settings().make_state);
+/// It depends on the code of the sessions. `check_order_of_writes` does not.
+node_cluster::executed_writes node_cluster::replay_sessions() const {
+  executed_writes result{{{}, committed(), {}},
+                         replay::compared_programs({programs_.begin(), programs_.end()})};
+  actors::node_state replayed([&] { return std::make_unique<all_programs>(result.programs); });
   replayed.set_founders(founders());
-  for (auto& entry : log) {
+  result.run.versions.set_from({}, first_version_);
+  for (auto& entry : result.run.log) {
     if (!entry)
       continue;
     const auto write = decode_node_request(*entry);
     if (!write)
       replayed.apply_control_entry(*entry);
-    if (!write || !write->sequence)
-      continue;
-    if (replayed_verdict(replayed, *write, *entry) != actors::node_sessions::verdict::execute)
-      entry = std::make_shared<const raft::entry>(
-          raft::entry{entry->term, entry->index, raft::no_op{}, entry->time});
+    if (replayed.version() != result.run.versions.at(entry->index))
+      result.run.versions.set_from(entry->index, replayed.version());
+    if (write && write->sequence &&
+        replayed_verdict(replayed, *write, *entry) != actors::node_sessions::verdict::execute)
+      replace_by_no_op(entry);
   }
-  return log;
+  return result;
+}
+
+/// Returns what each program has to get right, by its number.
+std::map<std::size_t, replay::recorded_run>
+node_cluster::runs_of_programs(const executed_writes& executed) const {
+  std::map<std::size_t, replay::recorded_run> runs;
+  for (std::size_t program = 0; program < programs_.size(); ++program) {
+    if (!executed.programs.make_start_state(program))
+      continue;
+    auto& run = runs[program] = executed.run;
+    run.make_state = executed.programs.make_start_state(program);
+    run.observations = observations();
+    for (request_number number = 0; number < requests_.size(); ++number)
+      run.observations[number].id.client = to_string(
+          submitters_.contains(number) ? submitters_.at(number) : member_of(requests_[number].last_target));
+    if (programs_.size() > 1)
+      leave_out_other_programs(run, program);
+  }
+  return runs;
+}
+
+/// Keeps the writes between the program's start and the end of its version, and the reads that it has
+/// answered. A read has no version, so the programs need not agree on it.
+void node_cluster::leave_out_other_programs(replay::recorded_run& run, std::size_t program) const {
+  std::set<std::string> left_out;
+  for (auto& entry : run.log) {
+    const bool is_too_new = run.versions.at(entry->index) > programs_[program].version;
+    if (const auto write = decode_request(*entry);
+        write && (is_too_new || entry->index <= programs_[program].start)) {
+      run.has_final_state &= !is_too_new;
+      left_out.insert(write->id.mid);
+      replace_by_no_op(entry);
+    }
+  }
+  std::erase_if(run.observations, [&](const replay::observation& op) {
+    const auto number = by_mid_.at(op.id.mid);
+    return left_out.contains(op.id.mid) ||
+           (request_programs_[number] != program && is_read_for_its_node(number));
+  });
 }
 
 std::optional<std::string> node_cluster::check_order_of_writes(const std::vector<raft::entry_ptr>& log,
@@ -98,30 +171,26 @@ std::optional<std::string> node_cluster::check_order_of_writes(const std::vector
   return std::nullopt;
 }
 
-loaded_state node_cluster::parse_backup(const std::string& contents) const {
-  virtual_disk files(random_source(0, 0));
-  const auto file = files.open_new("backup");
-  file->write(0, contents);
-  return actors::read_backup(*file, "a backup", application, settings().make_state);
-}
-
 /// Each backup must have the state of the log at its index, and no write that was acknowledged before its
 /// call may lie beyond that.
-std::optional<std::string> node_cluster::check_backups(const std::vector<raft::entry_ptr>& log) const {
-  for (const auto& [called_at, call] : backups_) {
-    if (!call->reply || call->reply->outcome != outcome::ok)
+std::optional<std::string> node_cluster::check_backups(const replay::recorded_run& run, std::size_t program,
+                                                       const std::vector<raft::entry_ptr>& whole_log) const {
+  for (const auto& [called_at, writer, call] : backups_) {
+    if (writer != program || !call->reply || call->reply->outcome != outcome::ok)
       continue;
-    const auto loaded = parse_backup(call->backup);
-    const auto replayed = settings().make_state();
-    for (const auto& entry : log) {
-      const auto write = decode_request(*entry);
-      if (write && entry->index.value <= loaded.index)
-        replayed->apply(write->command, {entry->index, entry->term, entry->time, write->id});
-      else if (write && find_request(write->id.mid)->replied_at.value_or(never) < called_at)
+    const auto loaded = parse_backup(call->backup, application, programs_[program].make_state);
+    const auto replayed = run.make_state();
+    for (const auto& entry : run.log)
+      if (const auto write = decode_request(*entry); write && entry->index.value <= loaded.index)
+        replayed->apply(write->command, run.versions.context_of(*entry, write->id));
+    for (auto next = loaded.index; next < whole_log.size(); ++next)
+      if (const auto write = decode_request(*whole_log[next]);
+          write && find_request(write->id.mid)->replied_at.value_or(never) < called_at)
         return fmt::format("a backup has every acknowledged write: one ends at index {}, but {} is entry {}",
-                           loaded.index, write->id.mid, entry->index.value);
-    }
-    if (loaded.index == 0 || loaded.index > log.size() || log[loaded.index - 1]->term.value != loaded.term ||
+                           loaded.index, write->id.mid, next + 1);
+    if (loaded.index == 0 || loaded.index > run.log.size() ||
+        run.log[loaded.index - 1]->term.value != loaded.term ||
+        loaded.version != run.versions.at({loaded.index}) ||
         troupe::checksum(*loaded.state) != troupe::checksum(*replayed))
       return fmt::format("a backup matches the log: the one at index {} does not", loaded.index);
   }

@@ -1,6 +1,7 @@
 // The members of a node_cluster: their names and addresses, and the calls that change them.
 
 #include "actors/node/directory/stored_state.hpp"
+#include "actors/node/problems.hpp"
 #include "protocol/cluster/host_port.hpp"
 #include "protocol/node_entries.hpp"
 #include "testkit/cluster/simulated_node.hpp"
@@ -29,6 +30,7 @@ actors::node_identity node_cluster::identity_of(replica_id id) const {
   for (const auto other : machines_[id.value].lists_only_founders ? initial_members().voters : ids())
     listed[machines_[other.value].name] = other;
   actors::node_identity identity{std::string(application), machines_[id.value].name, {}};
+  identity.version = program_of(id).version;
   listed[identity.name] = id;
   for (const auto& [name, other] : listed)
     identity.listed.push_back({name, address_of(other)});
@@ -38,7 +40,7 @@ actors::node_identity node_cluster::identity_of(replica_id id) const {
 std::vector<cluster::initial_member> node_cluster::founders() const {
   std::vector<cluster::initial_member> all;
   for (const auto id : initial_members().voters)
-    all.push_back({id, to_string(id), address_of(id)});
+    all.push_back({id, to_string(id), address_of(id), first_version_});
   return all;
 }
 
@@ -64,6 +66,8 @@ bool node_cluster::on_fatal(virtual_node& node, const std::string& reason) {
   machines_[node.id.value].stop_reason = reason;
   if (reason.starts_with(actors::node_has_left))
     return has_left(node.id);
+  if (reason.find(actors::program_is_older) != reason.npos)
+    return on_older_program(node.id);
   if (reason.find("lacks entries that this node had acknowledged") != reason.npos)
     return has_lost_storage(node.member);
   // Without a log, a node cannot wait for space.
@@ -102,7 +106,8 @@ replica_id node_cluster::add_node(replica_id namesake) {
   if (namesake != no_replica)
     find(namesake);
   const auto id = add_machine().id;
-  machines_.push_back({namesake == no_replica ? to_string(id) : machines_[namesake.value].name});
+  machines_.push_back(
+      {namesake == no_replica ? to_string(id) : machines_[namesake.value].name, latest_program_});
   network_.add_replica();
   start(id);
   return id;
@@ -147,7 +152,7 @@ state_comparison node_cluster::compare_states(replica_id at) {
 
 loaded_state node_cluster::load_directory(replica_id id) {
   auto files = stopped_node(id).storage.disk->copy();
-  return actors::load_stored_state(files, application, settings().make_state);
+  return actors::load_stored_state(files, application, program_of(id).make_state);
 }
 
 } // namespace troupe::testkit

@@ -59,7 +59,7 @@ std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_backup(repli
   const auto task = std::make_shared<actors::state_task>();
   task->backup = std::make_shared<simulated_backup>(*this, result);
   submit_admin(at, {.is_read = true, .task = task}, call, result);
-  backups_.emplace_back(next_timestamp(), result);
+  backups_.push_back({next_timestamp(), machines_[at.value].program, result});
   return result;
 }
 
@@ -76,7 +76,8 @@ reply node_cluster::backup(replica_id at, const std::string& file) try {
 }
 
 loaded_state node_cluster::load_backup(const std::string& file) const {
-  return actors::read_backup(*disk::open_existing_file(file), file, application, settings().make_state);
+  return actors::read_backup(*disk::open_existing_file(file), file, application,
+                             programs_[latest_program_].make_state);
 }
 
 // ---- restores

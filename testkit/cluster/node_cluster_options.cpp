@@ -47,14 +47,13 @@ void prepare_restore(cluster_setup& options) {
   auto& loaded = *options.restored;
   check_usage(loaded.state && loaded.index < 1'000'000 && options.make_state,
               "needs a state, and an index below a million", "option restored");
-  loaded = actors::check_restorable(std::move(loaded));
-  options.make_state = [make = options.make_state, bytes = serialize(*loaded.state)] {
-    auto state = make();
-    const auto reader = state->make_snapshot_reader_with(make);
-    check_usage(!reader->read(bytes, true), "a state machine from make_state cannot load this state",
-                "option restored");
-    state->load_snapshot(*reader);
-    return state;
+  loaded = actors::check_restorable(std::move(loaded), options.version);
+  options.make_state = [make = replay::with_loaded_snapshot(options.make_state, serialize(*loaded.state))] {
+    try {
+      return make();
+    } catch (const std::invalid_argument&) {
+      throw_usage_error("option restored", "a state machine from make_state cannot load this state");
+    }
   };
   options.members = raft::configuration{{replica_id{0}}, {}};
   for (log_index index{1}; index.value <= loaded.index; ++index.value)

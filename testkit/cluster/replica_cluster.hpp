@@ -63,6 +63,8 @@ class replica_cluster : public virtual_cluster {
 
  protected:
   const replica_settings& settings() const { return settings_; }
+  /// Throws if the function is empty. The result throws if the function returns null.
+  static state_machine_factory checked_factory(state_machine_factory make_state, call_name call);
   /// What a trace shows of an encoded message.
   static message_labels labels_of(std::string_view bytes);
   void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);

@@ -29,7 +29,7 @@ actors::node_runtime_setup node_cluster::simulated_node::make_setup() {
           .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
           .raft_thread = cluster_.scheduler(),
           .applier_thread = cluster_.scheduler(),
-          .make_state = cluster_.settings().make_state,
+          .make_state = cluster_.program_of(host_.id).make_state,
           .host = actors::with_clock_lag(make_host(), *host_.storage.disk),
           .raft = cluster_.next_raft_options(),
           .snapshots = {cluster_.settings().router.snapshot_after_bytes,
@@ -57,6 +57,7 @@ void node_cluster::simulated_node::take_time(actors::state_call kind) {
   const auto time = kind == actors::state_call::apply       ? times.apply
                     : kind == actors::state_call::read      ? times.read
                     : kind == actors::state_call::save_part ? times.save_part
+                    : kind == actors::state_call::load_part ? times.load_part
                                                             : times.load;
   if (time > duration::zero())
     cluster_.keep_router_busy(host_, time);
@@ -145,7 +146,7 @@ class node_cluster::simulated_node::call final : public actors::caller {
 
 std::string node_cluster::simulated_node::submit(request_number number) {
   const auto& cmd = cluster_.requests_[number].command;
-  actors::submission request{cmd, cluster_.is_read(cmd)};
+  actors::submission request{cmd, cluster_.is_read_for_its_node(number)};
   auto mid = accept(request, std::make_shared<call>(*this, number));
   pending_.insert(number);
   const trace::context_scope trace_scope(trace::current);

@@ -77,6 +77,9 @@ void test_cluster::crash(replica_id id) { cluster_->crash(id); }
 replica_id test_cluster::crash_leader() { return cluster_->crash_leader(); }
 void test_cluster::shut_down(replica_id id) { cluster_->shut_down(id); }
 void test_cluster::start(replica_id id) { cluster_->start(id); }
+void test_cluster::restart(replica_id id, state_machine_factory make_state, std::uint32_t version) {
+  as_nodes(*cluster_, "versions").restart(id, std::move(make_state), version);
+}
 void test_cluster::start_all() { cluster_->start_all(); }
 void test_cluster::pause(replica_id id) { cluster_->pause(id); }
 void test_cluster::resume(replica_id id) { cluster_->resume(id); }
@@ -158,6 +161,7 @@ reply test_cluster::with_state(replica_id at, state_function function, freshness
 reply test_cluster::backup(replica_id at, const std::string& file) {
   return as_nodes(*cluster_).backup(at, file);
 }
+reply test_cluster::snapshot(replica_id at) { return as_nodes(*cluster_).snapshot(at); }
 loaded_state test_cluster::load_backup(const std::string& file) const {
   return as_nodes(*cluster_, "backups").load_backup(file);
 }

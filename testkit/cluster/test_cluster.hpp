@@ -56,6 +56,7 @@ struct call_times {
   duration read{0};
   duration load{0};      ///< of a whole snapshot
   duration save_part{0}; ///< of each part of a snapshot, a backup or a hash
+  duration load_part{0}; ///< of each part of a snapshot that is loaded, besides `load`
   bool operator==(const call_times&) const = default;
 };
 
@@ -84,7 +85,8 @@ struct cluster_options {
   /// Records a trace in this file, which is complete once the cluster is destroyed. It does not affect the
   /// run. The default is a new file in the directory `TROUPE_TRACE_DIR`, if that variable is set.
   std::string trace_file{};
-  state_invariant invariant{}; ///< optional; `verify` checks it
+  /// Optional; `verify` checks it. It gets only state machines of the class that `make_state` creates.
+  state_invariant invariant{};
   /// Only for nodes; see `node_options`.
   duration timeout = std::chrono::seconds(10);
   duration max_call_time = std::chrono::seconds(10);
@@ -92,6 +94,7 @@ struct cluster_options {
   /// cluster runs. It consumes the state. The checks need an entry for each index, so that must be below a
   /// million.
   std::shared_ptr<loaded_state> restored{};
+  std::uint32_t version = 1; ///< only for nodes; see `node_options`
 };
 
 /// When the client of a course replica repeats a request. Replicas apply it only once, unless so many writes
@@ -211,6 +214,10 @@ class test_cluster {
   /// Starts a replica from its storage, unless it is running. A disk fault may stop it again at once. Throws
   /// if `make_state` returns null.
   void start(replica_id id);
+  /// Stops a node cleanly, unless it is down, and starts it with another program. Its later starts use that
+  /// program too, and so does `add_node`. If the program is older than the cluster, the node stops, and
+  /// `status` says so. Throws if `make_state` returns null, if `version` is 0, and for course replicas.
+  void restart(replica_id id, state_machine_factory make_state, std::uint32_t version);
   /// Calls `start` for every replica.
   void start_all();
   /// Suspends a replica, like SIGSTOP. Messages wait in its socket buffer. Throws if it is down.
@@ -316,7 +323,7 @@ class test_cluster {
   /// Does what `troupe::load_directory` does. Throws unless the node is down.
   loaded_state load_directory(replica_id id);
 
-  // ---- operating nodes. These throw for course replicas. The first three run until they have the result of
+  // ---- operating nodes. These throw for course replicas. The first four run until they have the result of
   // the same call of `troupe::node`, and throw if `at` is down.
 
   /// @param to  a node's name, which is its id as text
@@ -325,6 +332,8 @@ class test_cluster {
   reply with_state(replica_id at, state_function function, freshness wanted = freshness::linearizable);
   /// Writes a real file, for the application "test". `verify` checks its contents against the log.
   reply backup(replica_id at, const std::string& file);
+  /// Has the node replace its log by a snapshot now.
+  reply snapshot(replica_id at);
   /// Does what `troupe::load_backup` does.
   loaded_state load_backup(const std::string& file) const;
   /// Sets the `on_status` of all nodes, which gets each change from now on, and may use the cluster. A node
@@ -368,7 +377,8 @@ class test_cluster {
   const std::vector<std::string>& violations() const;
   /// Compares the replicas with each other and the replies with the committed log, checks that the writes of
   /// each node were executed once and in order, and that the state machine is deterministic and its snapshots
-  /// are complete. Returns all violations since the start. Throws std::runtime_error if the trace file could
+  /// are complete. After `restart`, it also checks that the programs agree until a version lets them differ.
+  /// Returns all violations since the start. Throws std::runtime_error if the trace file could
   /// not be written.
   std::vector<std::string> verify();
   /// Names the seed, and the trace file or the command that records one, for the message of a failed test.

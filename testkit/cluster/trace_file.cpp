@@ -53,6 +53,10 @@ void set_current_test(std::string name, std::string selector) {
   test_selector = std::move(selector);
 }
 
+std::function<void()> share_current_test() {
+  return [name = test_name, selector = test_selector] { set_current_test(name, selector); };
+}
+
 std::string create_trace_in_directory(std::uint64_t seed, std::string name) {
   const char* const directory = std::getenv("TROUPE_TRACE_DIR");
   if (directory == nullptr || *directory == '\0')

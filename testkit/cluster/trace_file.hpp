@@ -2,7 +2,12 @@
 
 #include "actors/trace/recorder.hpp"
 
+#include <functional>
+
 namespace troupe::testkit {
+
+/// Returns a function that gives the thread which calls it the current test of this one.
+std::function<void()> share_current_test();
 
 /// Creates a new file in the directory `TROUPE_TRACE_DIR`, and returns its path; "" if that variable is not
 /// set. Throws `usage_error` if the file cannot be created.

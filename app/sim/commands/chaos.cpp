@@ -123,7 +123,7 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
                 "Run the replicas as troupe::node does: on connections, with disks, and with requests that "
                 "are submitted "
                 "at any node. Adds the faults stall, reconnect, silence, clock-jump, startup-clock, "
-                "slow-machine and backup")
+                "upgrade, slow-machine and backup")
       ->excludes("--replica")
       ->excludes("--replication");
   command.add_flag_callback("--server", [] { throw app::server_tools_error("--server", "chaos"); })

@@ -44,7 +44,7 @@ struct long_log {
   std::string violation() {
     saved_bytes = 0;
     const auto found =
-        replay::check_machine({}, log, [this] { return std::make_unique<growing_text>(&saved_bytes); });
+        replay::check_machine({{}, log, [this] { return std::make_unique<growing_text>(&saved_bytes); }});
     return found ? found->text : "";
   }
 

@@ -171,6 +171,28 @@ TEST_CASE("load: writes go on while the members hash their states") {
     CHECK(cluster.await(cluster.requests()[i]) <= 250ms);
 }
 
+TEST_CASE("load: a snapshot that is loaded in parts is no hang, however long they take together") {
+  busy_nodes cluster({.router = {.snapshot_chunk_bytes = 1'000}, .max_call_time = 1s});
+  const auto loader = cluster.follower();
+  for (int i = 0; i < 50; ++i)
+    cluster.await(cluster.write_at(loader, 2'000));
+  REQUIRE(cluster.snapshot(loader).outcome == outcome::ok);
+  bool is_hung = false;
+  SUBCASE("short parts") {}
+  SUBCASE("a long part is one") { is_hung = true; }
+  cluster.crash(loader);
+  cluster.set_call_times(loader, {.load_part = is_hung ? 3s : 200ms});
+  cluster.start(loader);
+  const auto began_at = cluster.now();
+  const auto reports_hang = [&] {
+    return cluster.status(loader).problem.find("has not returned") != std::string::npos;
+  };
+  CHECK(cluster.run_until([&] { return reports_hang() || cluster.status(loader).phase == node_phase::ready; },
+                          began_at + 1h));
+  CHECK(reports_hang() == is_hung);
+  CHECK((is_hung || cluster.now() - began_at > 3s));
+}
+
 TEST_CASE_FIXTURE(busy_nodes, "load: a stale read does not wait for a backlog") {
   const auto behind = follower();
   set_call_times(behind, {.apply = 50ms});

@@ -3,12 +3,12 @@
 #include "actors/state/running_command.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
+#include "testkit/check/replay/snapshot_budget.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <exception>
-#include <map>
 #include <stdexcept>
 #include <string_view>
 
@@ -16,23 +16,8 @@ namespace troupe::replay {
 
 namespace {
 
-/// In a short run, a state of up to this size is saved and restored after every write.
-constexpr std::size_t snapshot_budget_bytes = 16 << 10;
-constexpr std::size_t short_run_writes = 1'024, short_run_reads = 4'096;
-/// In a long run, that size shrinks to this one.
-constexpr std::size_t min_budget_bytes = 128;
-/// The first uses of a command are always checked, however large the state is by then.
-constexpr std::size_t always_checked_uses = 3, max_command_names = 32;
 /// A snapshot is loaded in this many chunks, because a reader must accept chunks that end anywhere.
 constexpr std::size_t snapshot_chunks = 7;
-
-/// The bytes of snapshots that the nth call may cost. Beyond a short run it falls with the square, so that
-/// all further calls together cost about as much again, plus `min_budget_bytes` each.
-std::size_t budget_of_call(std::size_t nth, std::size_t short_run) {
-  return nth <= short_run
-             ? snapshot_budget_bytes
-             : std::max(min_budget_bytes, snapshot_budget_bytes * short_run / nth * short_run / nth);
-}
 
 /// Ends the replay at the first violation.
 struct contract_violation : std::runtime_error {
@@ -66,16 +51,14 @@ class compared_machines final : public state_machine {
   }
   std::string read(const command& cmd, wall_time now) override {
     auto reply = run_on_all(cmd, [&](state_machine& machine) { return machine.read(cmd, now); });
-    if (is_snapshot_current_ && snapshot_.size() <= budget_of_call(++reads_, short_run_reads) &&
-        save(*original_) != snapshot_)
+    if (is_snapshot_current_ && budget_.allows_after_read(snapshot_.size()) && save(*original_) != snapshot_)
       throw contract_violation(
           fmt::format("reads do not change the state: {} changes the snapshot", last_command()));
     return reply;
   }
   std::string apply(const command& cmd, const apply_context& ctx) override {
     auto reply = run_on_all(cmd, [&](state_machine& machine) { return machine.apply(cmd, ctx); });
-    budget_ += budget_of_call(++writes_, short_run_writes) + cmd.total_bytes();
-    is_snapshot_current_ = is_new_kind(cmd) || budget_ >= snapshot_.size();
+    is_snapshot_current_ = budget_.allows_after_write(cmd, snapshot_.size());
     if (is_snapshot_current_)
       check_snapshots();
     return reply;
@@ -96,13 +79,6 @@ class compared_machines final : public state_machine {
   std::string last_command() const { return printable(to_string(last_command_)); }
   std::string save(state_machine& machine) const {
     return naming_errors("saving a snapshot after", last_command_, [&] { return serialize(machine); });
-  }
-
-  bool is_new_kind(const command& cmd) {
-    auto uses = uses_.find(cmd[0]);
-    if (uses == uses_.end() && uses_.size() < max_command_names)
-      uses = uses_.emplace(cmd[0], 0).first;
-    return uses != uses_.end() && ++uses->second <= always_checked_uses;
   }
 
   /// The twin runs last. If a clock ticks meanwhile, it differs too, and the snapshot is not blamed.
@@ -127,7 +103,6 @@ class compared_machines final : public state_machine {
 
   void check_snapshots() {
     naming_errors("saving a snapshot after", last_command_, [&] { finish_open_snapshot(); });
-    budget_ = 0;
     snapshot_ = save(*original_);
     if (save(*twin_) != snapshot_)
       fail("deterministic state machine", "a second instance saves a different snapshot");
@@ -143,7 +118,7 @@ class compared_machines final : public state_machine {
     if (!open_snapshot_ || open_snapshot_->is_abandoned())
       return;
     std::string data;
-    while (!open_snapshot_->write_chunk(data, snapshot_budget_bytes)) {
+    while (!open_snapshot_->write_chunk(data, snapshot_budget::max_bytes)) {
     }
     if (data != snapshot_)
       fail("point-in-time snapshots", "a snapshot that was taken earlier has changed");
@@ -171,8 +146,7 @@ class compared_machines final : public state_machine {
   std::unique_ptr<state_machine> twin_;
   std::unique_ptr<state_machine> restored_;
   command last_command_;
-  std::size_t writes_ = 0, reads_ = 0, budget_ = 0;
-  std::map<std::string, std::size_t, std::less<>> uses_; ///< of the writes, by name
+  snapshot_budget budget_;
   bool is_snapshot_current_ = true;
   std::string snapshot_;                           ///< the latest of `original_`
   std::unique_ptr<snapshot_writer> open_snapshot_; ///< of the same state, but not serialized yet
@@ -180,13 +154,12 @@ class compared_machines final : public state_machine {
 
 } // namespace
 
-std::optional<violation> check_machine(const std::vector<observation>& observations,
-                                       std::span<const raft::entry_ptr> log,
-                                       const std::function<std::unique_ptr<state_machine>()>& make_state) {
-  compared_machines machines(make_state);
+std::optional<violation> check_machine(const recorded_run& run) {
+  compared_machines machines(run.make_state);
   request_id current;
   try {
-    check(observations, log, machines, &current); // wrong replies are the business of the caller's own replay
+    // Wrong replies are the business of the caller's own replay.
+    check(run.observations, run.log, machines, &current, run.versions);
     machines.finish();
   } catch (const contract_violation& error) {
     return violation{error.what(), current};
@@ -194,20 +167,19 @@ std::optional<violation> check_machine(const std::vector<observation>& observati
   return std::nullopt;
 }
 
-std::optional<violation> find_irreproducible_read(const std::vector<observation>& observations,
-                                                  std::span<const raft::entry_ptr> log,
-                                                  state_machine& state) {
+std::optional<violation> find_irreproducible_read(const recorded_run& run) {
+  const auto state = run.make_state();
   std::vector<const observation*> unmatched;
-  for (const auto& op : observations)
-    if (op.reply && state.is_read(op.command))
+  for (const auto& op : run.observations)
+    if (op.reply && state->is_read(op.command))
       unmatched.push_back(&op);
   const auto match_reads = [&](wall_time time) {
-    std::erase_if(unmatched, [&](const auto* op) { return state.read(op->command, time) == op->reply; });
+    std::erase_if(unmatched, [&](const auto* op) { return state->read(op->command, time) == op->reply; });
   };
   match_reads({});
-  for (const auto& entry : log) {
+  for (const auto& entry : run.log) {
     if (const auto write = decode_request(*entry))
-      state.apply(write->command, {entry->index, entry->term, entry->time, write->id});
+      state->apply(write->command, run.versions.context_of(*entry, write->id));
     match_reads(entry->time);
   }
   if (unmatched.empty())

@@ -4,26 +4,17 @@
 
 #include "testkit/check/replay/replay.hpp"
 
-#include <functional>
-#include <memory>
 #include <optional>
-#include <span>
-#include <string>
-#include <vector>
 
 namespace troupe::replay {
 
 /// Replays the log and the reads, as `check` does, on three instances. The second must behave like the first,
 /// and so must the third, which is repeatedly restored from its own snapshot. Returns the first violation.
-/// Exceptions from `make_state`, or from saving the initial state,
-/// propagate.
-std::optional<violation> check_machine(const std::vector<observation>& observations,
-                                       std::span<const raft::entry_ptr> log,
-                                       const std::function<std::unique_ptr<state_machine>()>& make_state);
+/// Exceptions from `make_state`, or from saving the initial state, propagate.
+std::optional<violation> check_machine(const recorded_run& run);
 
 /// Finds a read whose reply a replay of the log gives in no state at all, as when it depends on the time of
 /// day. It tries each read after each write, so call it only for a run that has failed.
-std::optional<violation> find_irreproducible_read(const std::vector<observation>& observations,
-                                                  std::span<const raft::entry_ptr> log, state_machine& state);
+std::optional<violation> find_irreproducible_read(const recorded_run& run);
 
 } // namespace troupe::replay

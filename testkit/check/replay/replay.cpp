@@ -40,11 +40,13 @@ std::map<std::size_t, std::size_t> find_predecessors(const std::vector<observati
   return predecessors;
 }
 
-/// A course replica's state.
+/// The state of a course replica or a node.
 struct replica_model final : model {
-  replica_model(state_machine& machine, request_id& running) : state(machine), current(running) {}
+  replica_model(state_machine& machine, request_id& running, const version_history& history)
+      : state(machine), current(running), versions(history) {}
   state_machine& state;
   request_id& current;
+  const version_history& versions;
   wall_time time; ///< of the last entry
 
   bool is_read(const observation& op) const override {
@@ -67,7 +69,7 @@ struct replica_model final : model {
       return std::nullopt;
     current = request->id;
     const actors::running_command running(request->command);
-    return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});
+    return state.apply(request->command, versions.context_of(entry, request->id));
   }
 };
 
@@ -222,10 +224,10 @@ std::vector<std::string> texts_of(std::vector<violation> violations) {
 }
 
 std::vector<violation> check(const std::vector<observation>& observations,
-                             std::span<const raft::entry_ptr> log, state_machine& state,
-                             request_id* current) {
+                             std::span<const raft::entry_ptr> log, state_machine& state, request_id* current,
+                             const version_history& versions) {
   request_id unused;
-  replica_model replica(state, current ? *current : unused);
+  replica_model replica(state, current ? *current : unused, versions);
   return log_replayer(observations, replica).run(log);
 }
 

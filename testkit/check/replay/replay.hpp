@@ -8,6 +8,7 @@
 #include <any>
 #include <cstdint>
 #include <limits>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -37,6 +38,31 @@ struct violation {
 };
 std::vector<std::string> texts_of(std::vector<violation> violations);
 
+/// The version of a cluster of nodes at each index. It is 1 before the first that is set.
+class version_history {
+ public:
+  void set_from(log_index index, std::uint32_t version) { versions_[index] = version; }
+  std::uint32_t at(log_index index) const {
+    const auto later = versions_.upper_bound(index);
+    return later == versions_.begin() ? 1 : std::prev(later)->second;
+  }
+  apply_context context_of(const raft::entry& entry, const request_id& id) const {
+    return {entry.index, entry.term, entry.time, id, at(entry.index)};
+  }
+
+ private:
+  std::map<log_index, std::uint32_t> versions_;
+};
+
+/// All that is needed to replay what a cluster has done.
+struct recorded_run {
+  std::vector<observation> observations;
+  std::vector<raft::entry_ptr> log;
+  state_machine_factory make_state;
+  version_history versions{};
+  bool has_final_state = true; ///< false if the log lacks the last writes
+};
+
 /// Replays the log, and returns the violations.
 ///
 /// Every acknowledged write must be in the log and produce the same reply on replay. Every read must match
@@ -47,7 +73,7 @@ std::vector<std::string> texts_of(std::vector<violation> violations);
 /// @param current  if not null, it is set to each request that `state` gets, and so names the one that throws
 std::vector<violation> check(const std::vector<observation>& observations,
                              std::span<const raft::entry_ptr> log, state_machine& state,
-                             request_id* current = nullptr);
+                             request_id* current = nullptr, const version_history& versions = {});
 
 /// The state on which a log is replayed, for callers that need their own rules.
 class model {

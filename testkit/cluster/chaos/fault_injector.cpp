@@ -184,11 +184,12 @@ void fault_injector::configure_nodes() {
         latencies[id] = std::max(latencies[id], spec->latency);
       if (spec->kind == fault_kind::small_disk)
         small_disks.insert(id);
-      auto& [apply, read, load, save_part] = times[id];
+      auto& [apply, read, load, save_part, load_part] = times[id];
       apply = std::max(apply, spec->times.apply);
       read = std::max(read, spec->times.read);
       load = std::max(load, spec->times.load);
       save_part = std::max(save_part, spec->times.save_part);
+      load_part = std::max(load_part, spec->times.load_part);
       skews[id] += spec->skew;
     }
   for (auto id : cluster_.ids()) {

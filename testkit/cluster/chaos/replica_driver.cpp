@@ -6,6 +6,7 @@
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
 #include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
+#include "testkit/cluster/chaos/upgrades.hpp"
 #include "testkit/cluster/course_cluster.hpp"
 #include "testkit/cluster/virtual_connection.hpp"
 
@@ -161,6 +162,8 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
         cluster_.silence_connections(id, spec.inbound);
     else if (spec.kind == fault_kind::backup || spec.kind == fault_kind::transfer)
       call_node(spec, targets.front());
+    else if (spec.kind == fault_kind::upgrade)
+      upgrades_.inject(spec, targets);
     else
       members_.inject(spec, targets);
   }
@@ -199,6 +202,8 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
   }
 
   std::vector<std::string> check_steady_state() override {
+    if (auto violation = upgrades_.await_version())
+      return {std::move(*violation)};
     return is_custom() ? std::vector<std::string>() : members_.check_agreement();
   }
 
@@ -279,6 +284,7 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
   }
 
   member_changes members_;
+  upgrade_operator upgrades_{cluster_, schedule_};
   std::optional<load_checker> load_;
   std::vector<probe> probes_;
   std::vector<std::shared_ptr<const node_cluster::admin_call>> calls_; ///< each must get an answer

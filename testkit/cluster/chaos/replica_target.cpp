@@ -5,6 +5,7 @@
 #include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
+#include "testkit/cluster/chaos/upgrades.hpp"
 #include "testkit/cluster/throwing_store.hpp"
 
 #include <fmt/format.h>
@@ -213,7 +214,7 @@ class key_value_node final : public target {
   bool has_fault(fault_kind kind) const override {
     using enum fault_kind;
     return kind == stall || kind == reconnect || kind == silence || kind == clock_jump ||
-           kind == startup_clock || (!is_server_only(kind) && kind != duplicate);
+           kind == startup_clock || kind == upgrade || (!is_server_only(kind) && kind != duplicate);
   }
 
   schedule generate(std::uint64_t seed, const schedule_options& options) const override {
@@ -229,6 +230,12 @@ class key_value_node final : public target {
       spec.is_of_node = true;
       if (spec.kind == fault_kind::transfer && plan.troubled == no_replica && rng.bernoulli(0.6))
         spec.others = {{static_cast<std::uint16_t>(rng.below(plan.setup.replicas))}};
+    }
+    const bool has_own_checks = plan.troubled != no_replica || plan.loaded != no_replica;
+    if (options.has_upgrades && (options.faults.empty() ? !has_own_checks && rng.bernoulli(0.5)
+                                                        : options.faults.contains(fault_kind::upgrade))) {
+      plan.setup.previous = {plan.setup.make_state, plan.setup.version++};
+      add_upgrades(plan);
     }
     return plan;
   }

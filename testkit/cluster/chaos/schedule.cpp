@@ -206,7 +206,7 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
     if (const auto kind = static_cast<fault_kind>(i);
         kind != fault_kind::membership && kind != fault_kind::small_disk && kind != fault_kind::copy &&
         kind != fault_kind::silence && (kind != fault_kind::disk_error || plan.setup.durable) &&
-        plan.target->has_fault(kind))
+        (kind != fault_kind::upgrade || plan.target->is_server()) && plan.target->has_fault(kind))
       add_faults_of_kind(rng, kind, plan, options, all);
   if (auto spec = random_persistent_fault(rng, plan);
       spec && (options.faults.empty() || options.faults.contains(spec->kind)))

@@ -27,7 +27,7 @@ enum class fault_kind {
   disk_error, ///< write error, read error or flipped bit; durable runs only
   small_disk, ///< little or no free space; durable runs only
   membership, ///< membership change
-  // Servers only, except that nodes have the first four and silence too:
+  // Servers only, except that nodes have the first four, upgrade and silence too:
   stall,         ///< one thread of a node does not run
   reconnect,     ///< a node's peer connections are reset
   clock_jump,    ///< wall clocks are wrong for a while
@@ -92,6 +92,8 @@ struct fault {
   std::chrono::milliseconds skew{0};         ///< for the faults of clocks: how far ahead
   node_thread thread = node_thread::clients; ///< for stall
   call_times times{};                        ///< for slow_machine
+  bool is_downgrade = false;                 ///< for the upgrade of a node: to the previous program
+  bool is_clean = false;                     ///< likewise: it stops cleanly, instead of crashing
   bool is_of_node = false;                   ///< the target runs `troupe::node`
 };
 
@@ -135,7 +137,8 @@ struct schedule_options {
   const chaos::target* target = &replica_target();
   /// For servers: the value of this setting throughout the run. Empty: it is random, and may change.
   std::string read_consistency = {};
-  std::size_t shards = 0; ///< for servers: at least 2, or 0 for a cluster without shards
+  std::size_t shards = 0;   ///< for servers: at least 2, or 0 for a cluster without shards
+  bool has_upgrades = true; ///< for nodes: whether some runs begin with a previous version
 };
 
 /// Generates the faults and requests of a run. Deterministic for a given seed and options.

@@ -77,7 +77,8 @@ std::string describe_server_fault(const fault& spec, const std::string& targets)
   case fault_kind::silence:
     return fmt::format("silence the open connections {} {}", spec.inbound ? "to" : "from", targets);
   default:
-    return "upgrade " + targets;
+    return fmt::format("{} {}{}", spec.is_downgrade ? "downgrade" : "upgrade", targets,
+                       spec.is_of_node && !spec.is_clean ? " after a crash" : "");
   }
 }
 
