@@ -137,10 +137,12 @@ target_compile_options(bench_trace PRIVATE $<$<CONFIG:Release>:-O1>)
 troupe_precompile(bench_trace caf)
 add_dependencies(bench_trace troupe-replica)
 
-# test_cluster and run_chaos, for scripts/bench features.
-add_executable(bench_testkit bench/testkit.cpp)
-target_link_libraries(bench_testkit PRIVATE troupe_testkit troupe_options)
-target_compile_options(bench_testkit PRIVATE $<$<CONFIG:Release>:-O1>)
+# The calls of the library, for scripts/bench features.
+if(TARGET troupe_node)
+  add_executable(bench_library bench/library.cpp)
+  target_link_libraries(bench_library PRIVATE troupe_testkit troupe_node troupe_options)
+  target_compile_options(bench_library PRIVATE $<$<CONFIG:Release>:-O1>)
+endif()
 
 troupe_fuzz(codec troupe_json)
 troupe_fuzz(snapshot troupe_state)
