@@ -47,6 +47,9 @@ pageTest("looking back keeps the whole run in the address, and in the saved file
   assert.deepEqual([await slider(page), await picture(page)], [[3, end], drawn]);
   await click(page, "#reload", "#back");
   assert.deepEqual(await slider(page), [2, end]);
+  await page.fill("#text", "# unfinished");
+  await slideTo(page, 4);
+  assert.equal(await drillOf(page), "# unfinished");
 });
 
 pageTest("the browser's history keeps a run that a lesson, an action in its past or Back has replaced", async (page) => {

@@ -219,10 +219,10 @@ export class Playground implements Actions {
     if (isPut && /^\d{1,9}$/.test(value)) input("value").value = String(Number(value) + 1); // so that the writes differ
   }
 
-  /** Moves within the run. After that, Back no longer undoes a return to the middle of a lesson. */
+  /** Moves within the run, and keeps what the user has typed into the editor. After that, Back no longer undoes a return to the middle of a lesson. */
   private move(to: Omit<Position, "film">, flight_ms = 0): Promise<void> {
     if (this.position!.stage) this.changes.forget(this.position!);
-    return this.show({ ...to, film: this.position!.film }, { flight_ms });
+    return this.show({ ...to, film: this.position!.film }, { flight_ms, edited: this.text });
   }
 
   /** Moves to another moment of the same run. */
