@@ -8,7 +8,7 @@ troupe_library(troupe_command_line PRECOMPILE cli
   PUBLIC CLI11::CLI11 fmt::fmt)
 target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/generated)
 
-troupe_library(troupe_trace_input PRECOMPILE cli UNOPTIMIZED SOURCES trace_input.cpp PUBLIC troupe_command_line troupe_trace)
+troupe_library(troupe_trace_input PRECOMPILE cli UNOPTIMIZED SOURCES trace_file.cpp trace_input.cpp PUBLIC troupe_command_line troupe_trace)
 
 add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp replica/start_record.cpp
   replica/tracing.cpp)

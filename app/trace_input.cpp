@@ -1,10 +1,12 @@
 #include "app/trace_input.hpp"
 
 #include "app/output_file.hpp"
+#include "app/trace_file.hpp"
 
 #include <algorithm>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <forward_list>
 
 namespace troupe::app {
 
@@ -14,10 +16,6 @@ using run_files = std::vector<trace::recording>;
 
 void warn(std::FILE* out, const std::string& path, std::string_view text) {
   fmt::print(out, "{}{}: {}\n", out == stderr ? program_name() + ": " : "", path, text);
-}
-
-bool ends_in_header(std::string_view text) {
-  return text.empty() || (text.starts_with('{') && text.find('\n') == text.npos);
 }
 
 /// A file hides the traces whose names begin with its own.
@@ -30,16 +28,10 @@ void warn_of_hidden_traces(const std::string& name) {
 run_files read_recordings(const std::vector<std::string>& paths, std::FILE* warnings) {
   run_files files;
   for (const auto& path : paths)
-    try {
-      // A process can be killed before it has written its header.
-      if (const auto text = read_file(path);
-          ends_in_header(text) && (!files.empty() || &path != &paths.back()))
-        warn(warnings, path, text.empty() ? "is empty" : "ends within its header");
-      else
-        files.push_back(trace::read(text, path));
-    } catch (const trace::read_error& error) {
-      throw usage_error(fmt::format("{}: {}", path, error.what()));
-    }
+    if (trace_file file(path); file.ends_in_header() && (!files.empty() || &path != &paths.back()))
+      warn(warnings, path, file.is_empty() ? "is empty" : "ends within its header");
+    else
+      files.push_back(file.read());
   return files;
 }
 
@@ -68,7 +60,7 @@ void list_runs(const std::vector<run_files>& runs) {
     for (const auto& file : files)
       for (const auto& record : file.records) {
         requests += trace::requests_in(record).size();
-        leaders += record.raft.find(R"("role":"leader")") != std::string::npos ? 1 : 0;
+        leaders += record.raft.contains(R"("role":"leader")") ? 1 : 0;
       }
     fmt::print(stderr, "{:>3}  {:<19} {:>11.1f} {:>9} {:>8}  {}{}\n", ++number, format_date(files),
                length_of(files), requests, leaders, files.front().path,
@@ -77,6 +69,14 @@ void list_runs(const std::vector<run_files>& runs) {
 }
 
 } // namespace
+
+void warn_if_incomplete(const trace::recording& file, std::FILE* warnings) {
+  if (!file.complete)
+    warn(warnings, file.path,
+         file.parse_error.empty()
+             ? "no end record: the process was killed or is still running, or its tracing has stopped"
+             : file.parse_error);
+}
 
 void trace_input::add_options(CLI::App& command) {
   const auto expand = [this](const std::vector<std::string>& names) {
@@ -100,7 +100,7 @@ void trace_input::add_options(CLI::App& command) {
       ->check(CLI::Range(1, 1'000'000));
 }
 
-trace::timeline trace_input::read(std::FILE* warnings) const {
+const trace::timeline& trace_input::read(std::FILE* warnings) const {
   reject_duplicate_inputs(files);
   if (files.size() == 1)
     warn_of_hidden_traces(files.front());
@@ -113,14 +113,11 @@ trace::timeline trace_input::read(std::FILE* warnings) const {
   }
   auto& chosen = runs[run == 0 ? 0 : run - 1];
   for (const auto& file : chosen)
-    if (!file.complete)
-      warn(warnings, file.path,
-           file.parse_error.empty()
-               ? "no end record: the process was killed or is still running, or its tracing has stopped"
-               : file.parse_error);
+    warn_if_incomplete(file, warnings);
   if (const auto reason = trace::check_same_run(chosen); !reason.empty())
     throw usage_error(reason);
-  return trace::timeline(std::move(chosen));
+  static auto& timelines = *new std::forward_list<trace::timeline>;
+  return timelines.emplace_front(std::move(chosen));
 }
 
 } // namespace troupe::app

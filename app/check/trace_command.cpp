@@ -7,6 +7,7 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
+#include "testkit/trace/parallel.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -30,7 +31,7 @@ std::string describe(const trace::trace_record& record, std::int64_t start_time)
                        record.mid);
   const auto location = record.kind == trace::event_kind::message
                             ? fmt::format("{}/{}", record.replica, record.to)
-                            : record.replica;
+                            : record.replica.str();
   auto text = fmt::format("{:.6f} #{} {} {}", seconds, record.id, location,
                           record.kind == trace::event_kind::message ? record.type : record.event);
   if (!record.content.empty())
@@ -97,8 +98,8 @@ exit_status check_linearizability(const trace::timeline& merged, const trace::cl
   return result.verdict == history::verdict::unknown ? check_unknown : check_failed;
 }
 
-exit_status check_client_history(const trace::timeline& merged, double limit_s) {
-  const auto clients = trace::history_of(merged);
+exit_status check_client_history(const trace::timeline& merged, const trace::client_history& clients,
+                                 double limit_s) {
   if (clients.observations.empty())
     return report_unknown("no client operations in the trace");
   if (clients.is_truncated)
@@ -127,11 +128,12 @@ bool report_violation(const trace::timeline& merged) {
 }
 
 exit_status check_actors(const trace::timeline& merged, bool is_corrupt, double limit_s) {
+  auto clients = trace::in_background([&] { return trace::history_of(merged); });
   if (report_violation(merged))
     return check_failed;
   fmt::print("{} events: no Raft invariant violated{}\n", merged.records().size(),
              is_corrupt ? " before the corrupt record" : "");
-  return check_client_history(merged, limit_s);
+  return check_client_history(merged, clients.get(), limit_s);
 }
 
 /// Of foreign replicas, only what their clients saw can be checked.
@@ -148,15 +150,13 @@ exit_status check_network(const trace::timeline& merged, double limit_s) {
 }
 
 exit_status check_traces(const trace_options& options) {
-  const auto merged = options.input.read(stdout);
+  const auto& merged = options.input.read(stdout);
   const bool corrupt =
       std::ranges::any_of(merged.files(), [](const auto& file) { return !file.parse_error.empty(); });
   if (trace::lacks_server_replay(merged))
     throw app::server_tools_error("a server's trace", "trace");
-  const bool has_actors = std::ranges::any_of(
-      merged.records(), [](const auto& record) { return record.kind == trace::event_kind::message; });
-  return has_actors ? check_actors(merged, corrupt, options.time_limit_s)
-                    : check_network(merged, options.time_limit_s);
+  return merged.has_actors() ? check_actors(merged, corrupt, options.time_limit_s)
+                             : check_network(merged, options.time_limit_s);
 }
 
 } // namespace

@@ -8,7 +8,6 @@ troupe_library(troupe_trace_program PRECOMPILE cli
     filter.cpp
     html.cpp
     program.cpp
-    record_source.cpp
     show.cpp
     stats.cpp
   PRIVATE troupe_trace_check troupe_trace_export troupe_web troupe_trace_input troupe_rapidjson)

@@ -46,13 +46,13 @@ std::string location_of(const trace::trace_record& record) {
   case trace::event_kind::note:
     break;
   }
-  return record.replica;
+  return record.replica.str();
 }
 
 std::string describe(const trace::trace_record& record) {
   switch (record.kind) {
   case trace::event_kind::message: {
-    auto text = record.type;
+    auto text = record.type.str();
     if (record.content.size() > 2) // omit an empty object
       text += fmt::format(" {}", trace::parse(record.content).print());
     if (!record.raft.empty())

@@ -3,17 +3,16 @@
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
 #include "protocol/quote.hpp"
-#include "testkit/check/trace/client_attempts.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/explanation.hpp"
+#include "testkit/trace/parallel.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
-#include <deque>
+#include <cstring>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <map>
 #include <memory>
 #include <set>
 #include <utility>
@@ -113,19 +112,6 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
 
 // ---- requests
 
-/// The MIDs of all attempts of a request in order, including `mid`.
-std::vector<std::string> attempts_of(const trace::timeline& timeline, const std::string& mid) {
-  const auto retries = trace::retried_requests(timeline);
-  std::deque<std::string> attempts{mid};
-  for (const auto& [previous, next] : retries)
-    if (previous == attempts.back())
-      attempts.push_back(next);
-  for (auto pair = retries.rbegin(); pair != retries.rend(); ++pair)
-    if (pair->second == attempts.front())
-      attempts.push_front(pair->first);
-  return {attempts.begin(), attempts.end()};
-}
-
 /// A server numbers the requests of each connection, so there a MID alone may match several.
 struct request_id {
   std::string mid;
@@ -152,19 +138,19 @@ bool mentions_request(const trace_record& record, const request_id& request) {
   if (record.type == "response_batch")
     return std::ranges::any_of(trace::replies_in(record), has_mid);
   // A substring search rules out most records without parsing.
-  return record.content.find(request.mid) != record.content.npos &&
+  const auto content = record.content.view();
+  return ::memmem(content.data(), content.size(), request.mid.data(), request.mid.size()) != nullptr &&
          request.occurs_in(trace::parse(record.content));
 }
 
-/// The command of each client of a server that has sent a request with this id.
-std::map<std::string, std::string> commands_by_client(const trace::timeline& timeline, const request_id& id) {
-  std::map<std::string, std::string> commands;
-  for (const auto& record : timeline.records())
-    if (record.type == "request_batch")
-      for (const auto& request : trace::requests_in(record))
-        if (id.matches(request["id"]))
-          commands.emplace(request["id"]["client"].text, request["command"].print());
-  return commands;
+/// Returns the requests that have an attempt with this id.
+std::vector<const trace::request*> find_requests(const trace::request_list& requests, const request_id& id) {
+  std::vector<const trace::request*> found;
+  for (const auto& asked : requests.all())
+    if ((id.client.empty() || asked.client == id.client) &&
+        std::ranges::count(asked.attempts, id.mid, &trace::attempt::mid) > 0)
+      found.push_back(&asked);
+  return found;
 }
 
 /// The records that mention one of the MIDs, the network events that they caused, and those that carry the
@@ -175,17 +161,26 @@ std::vector<const trace_record*> related_records(const trace::timeline& timeline
   std::vector<const trace_record*> related;
   std::set<std::uint64_t> message_ids;
   std::string written;
+  constexpr std::size_t batch = 10'000;
+  const auto& records = timeline.records();
+  std::vector<request_id> ids;
+  for (const auto& mid : mids)
+    ids.push_back({mid, client});
+  std::vector<char> mentions(records.size()); // a vector of bool would share its bytes between threads
+  trace::for_each_index(records.size(), batch, [&](std::size_t i) {
+    mentions[i] =
+        std::ranges::any_of(ids, [&](const auto& id) { return mentions_request(records[i], id); }) ? 1 : 0;
+  });
   const auto carries_value = [&](const trace_record& record) {
-    return !written.empty() && record.content.find(written) != record.content.npos &&
+    return !written.empty() && record.content.contains(written) &&
            std::ranges::count(trace::parse(record.content)["carries"].items, written, &trace::value::text) >
                0;
   };
-  for (const auto& record : timeline.records()) {
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    const auto& record = records[i];
     const bool is_effect =
         record.kind == event_kind::network && (message_ids.contains(record.cause) || carries_value(record));
-    if (!is_effect && std::none_of(mids.begin(), mids.end(), [&](const auto& mid) {
-          return mentions_request(record, {mid, client});
-        }))
+    if (!is_effect && mentions[i] == 0)
       continue;
     related.push_back(&record);
     if (record.kind == event_kind::message)
@@ -212,57 +207,36 @@ void print_records(const trace::timeline& timeline, const std::vector<const trac
     fmt::print("  ({} events after the reply omitted)\n", related.size() - count);
 }
 
-/// Returns the record in which a node has received a reply that another one has sent, or null.
-const trace_record* find_arrival(const std::vector<const trace_record*>& related, const trace_record& sending,
-                                 const trace::value& reply) {
-  for (const auto* record : related) {
-    if (record->type != "from_node" || record->replica == sending.replica)
+/// Prints the causal path from each attempt to each of its replies.
+void print_reply_paths(const trace::timeline& timeline, const trace::request& asked) {
+  for (const auto& [record, given] : asked.steps) {
+    if (given == trace::answer::none || record->kind != event_kind::message)
       continue;
-    const auto content = trace::parse(record->content);
-    if (content["from"].text == sending.replica &&
-        std::ranges::any_of(content["messages"].items,
-                            [&](const auto& message) { return message.print() == reply.print(); }))
-      return record;
+    fmt::print("causal path to {}:\n", given == trace::answer::ok       ? "client_ok"
+                                       : given == trace::answer::failed ? "client_fail"
+                                                                        : "client_redirect");
+    auto path = timeline.path_to(*record);
+    const auto own = std::ranges::find(asked.attempts, record, &trace::attempt::reply);
+    const bool is_known = own != asked.attempts.end();
+    if (is_known && own->arrival && own->arrival != record && own->arrival->kind == event_kind::message)
+      path.push_back(own->arrival); // another node has sent the reply
+    print_path(timeline, path, is_known ? own->began_at() : asked.began_at());
   }
-  return nullptr;
 }
 
-/// Prints the causal path from this attempt to each of its replies.
-void print_reply_paths(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
-                       const request_id& request) {
-  const auto sent = std::find_if(related.begin(), related.end(),
-                                 [&](const auto* record) { return mentions_request(*record, request); });
-  for (const auto* record : related)
-    for (const auto& reply : trace::replies_in(*record)) {
-      if (!request.matches(reply["id"]))
-        continue;
-      fmt::print("causal path to {}:\n", reply["type"].text);
-      const auto* const arrival = find_arrival(related, *record, reply);
-      auto path = timeline.path_to(arrival ? *arrival : *record);
-      if (std::ranges::count(path, record) == 0) { // it has arrived together with an earlier reply
-        path = timeline.path_to(*record);
-        path.push_back(arrival);
-      }
-      print_path(timeline, path, (*sent)->begin);
-    }
-}
-
-/// Says how long the request has taken, and why. Returns false if it has no `ok` reply of a traced replica.
-bool print_answer(const trace::timeline& timeline, const std::vector<std::string>& mids,
-                  const std::string& client) {
-  const auto all = trace::answered_requests(timeline);
-  const auto found = std::ranges::find_if(all, [&](const auto& request) {
-    return std::ranges::count(mids, request.mid) > 0 && (client.empty() || request.client == client);
-  });
-  if (found == all.end())
-    return false;
-  fmt::print("{} was sent at {}, and answered after {}\n", printable(found->mid),
-             format_seconds(found->began_at() - timeline.start_time()),
-             format_duration(found->ended_at() - found->began_at()));
-  print_delays(trace::delay_finder(timeline).explain(*found));
-  if (found->request->type == "submitted" && found->arrival->replica != found->client)
-    fmt::print("the files do not show that the reply has reached {}\n", found->client);
-  return true;
+/// Says how long the request has taken, and why.
+void print_answer(const trace::timeline& timeline, const trace::delay_finder& finder,
+                  const trace::request& asked) {
+  const auto& made = asked.decisive();
+  if (!asked.has_latency())
+    return fmt::print("{} was answered at {}, but the files do not show when it was sent\n",
+                      printable(made.mid), format_seconds(asked.ended_at() - timeline.start_time()));
+  fmt::print("{} was sent at {}, and answered after {}\n", printable(made.mid),
+             format_seconds(asked.began_at() - timeline.start_time()), format_duration(asked.latency()));
+  print_delays(finder.explain(asked));
+  if (timeline.has_nodes() && made.arrival->kind == event_kind::message &&
+      made.arrival->replica != asked.client)
+    fmt::print("the files do not show that the reply has reached {}\n", asked.client);
 }
 
 /// Prints the campaigns and step-downs up to the request's last reply, which are the usual reason for a
@@ -285,82 +259,60 @@ void print_leadership_changes(const trace::timeline& timeline,
     fmt::print("  ({} more; see show --why)\n", count - max_lines);
 }
 
-/// Whether a replica sent an `ok` reply or the simulator observed one. Maelstrom's errors are answers too.
-bool is_ok_reply(const trace_record& record) {
-  const auto replies = trace::replies_in(record);
-  const bool is_answer = record.type == "ok" || record.type.ends_with("_ok") || record.type == "error";
-  return (record.kind == event_kind::network && is_answer && record.outcome == "sent") ||
-         std::any_of(replies.begin(), replies.end(),
-                     [](const auto& reply) { return reply["type"].text == "client_ok"; });
-}
-
 /// Says what became of a request that has no `ok` reply.
-std::string describe_outcome(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
-                             const request_id& request) {
-  std::string rejection; // of the last attempt
-  for (const auto* record : related) {
-    if (!mentions_request(*record, request))
-      continue;
-    if (record->kind == event_kind::network ? trace::is_client_id(record->from)
-                                            : !trace::requests_in(*record).empty())
-      rejection.clear();
-    for (const auto& reply : trace::replies_in(*record))
-      if (request.matches(reply["id"]))
-        rejection = reply.has("leader") ? "redirected to " + reply["leader"].text
-                                        : "rejected: " + reply["reason"].text;
-    if (rejection.empty() && record->type == "fail")
-      rejection = "rejected";
-    if (rejection.empty() && record->type == "redirect")
-      rejection = "redirected to " + trace::parse(record->content)["leader"].text;
-  }
-  const auto& files = timeline.files();
-  const bool has_simulator =
-      std::ranges::any_of(files, [](const auto& file) { return file.replica.empty(); });
-  if (!rejection.empty())
-    return "the request was " + rejection +
-           (has_simulator ? "" : ", and the files do not show which request, if any, was its retry");
-  const bool is_whole =
-      std::ranges::any_of(files, [](const auto& file) { return file.replica.empty() && file.complete; }) ||
-      (trace::missing_members(files).empty() &&
-       std::cmp_equal(std::ranges::count(timeline.records(), "exit", &trace_record::event), files.size()));
-  return is_whole ? "the request was never answered"
-                  : "the files show no reply, but they do not cover the whole run";
+/// @param asked  null if only the log has it
+std::string describe_outcome(const trace::timeline& timeline, const trace::request* asked) {
+  if (!asked || asked->is_reply_untraced)
+    return "the files show no reply, but they do not cover the whole run";
+  const auto& last = asked->decisive();
+  if (asked->outcome() == trace::answer::none)
+    return last.reply ? "the reply has not reached the client" : "the request was never answered";
+  return fmt::format("the request was {}{}{}",
+                     last.answer == trace::answer::redirected ? "redirected to " : "rejected: ",
+                     printable(last.text, max_description_bytes),
+                     last.sending || timeline.has_nodes()
+                         ? ""
+                         : ", and the files do not show which request, if any, was its retry");
 }
 
 /// Shows where an unanswered request was last seen.
 void print_last_seen(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
-                     const request_id& request) {
+                     const trace::request* asked) {
   const auto* last = related.back();
-  fmt::print("{}; last event:\n  {}\n", describe_outcome(timeline, related, request),
+  fmt::print("{}; last event:\n  {}\n", describe_outcome(timeline, asked),
              format_step(timeline, *last, last->begin));
   for (const auto* record : related)
-    if (record->kind == event_kind::network && record->outcome != "sent" && record->outcome != "duplicated")
+    if (record->kind == event_kind::network && !trace::is_delivered(*record))
       fmt::print("message {} between {} and {}:\n  {}\n",
-                 record->outcome == "dead" ? "lost (receiver down)" : record->outcome, record->from,
+                 record->outcome == "dead" ? "lost (receiver down)" : record->outcome.view(), record->from,
                  record->to, format_step(timeline, *record, record->begin));
 }
 
-/// Returns false if the trace has no such request.
-bool explain_request(const trace::timeline& timeline, const request_id& request, bool is_verbose) {
-  const auto mids = attempts_of(timeline, request.mid);
-  const auto related = related_records(timeline, mids, request.client);
+/// Returns false if no record mentions the request.
+/// @param asked  null if neither a receipt nor a reply is recorded
+bool explain_request(const trace::timeline& timeline, const trace::delay_finder& finder,
+                     const trace::request* asked, const explain_options& options) {
+  const auto mids = asked ? asked->mids() : std::vector{options.id};
+  const auto related = related_records(timeline, mids, options.client);
   if (related.empty())
     return false;
   print_member_names(timeline);
-  if (mids.size() > 1)
-    fmt::print("the client sent it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
-  const bool has_answer = print_answer(timeline, mids, request.client);
-  if (!has_answer && std::ranges::none_of(related, [](const auto* record) { return is_ok_reply(*record); }))
-    print_last_seen(timeline, related, {mids.back(), request.client});
+  if (asked && asked->attempts.size() > 1)
+    fmt::print("the client sent it {} times, as {}\n", asked->attempts.size(), fmt::join(mids, ", "));
+  const bool has_succeeded = asked && asked->outcome() == trace::answer::ok;
+  if (has_succeeded)
+    print_answer(timeline, finder, *asked);
+  else
+    print_last_seen(timeline, related, asked);
   print_leadership_changes(timeline, related);
-  if (has_answer && !is_verbose) {
+  if (has_succeeded && timeline.has_actors() && !options.is_verbose) {
     fmt::print("--verbose lists its {} events\n", related.size());
     return true;
   }
   fmt::print("related events:\n");
   print_records(timeline, related);
-  for (const auto& attempt : mids)
-    print_reply_paths(timeline, related, {attempt, request.client});
+  if (asked)
+    print_reply_paths(timeline, *asked);
   return true;
 }
 
@@ -373,20 +325,22 @@ const trace_record* find_event(const trace::timeline& timeline, std::string_view
 
 /// A number can be both a server's request id and an event id. The request comes first.
 exit_status explain(const explain_options& options) {
-  const auto timeline = options.input.read();
+  const auto& timeline = options.input.read();
   const auto* const event = options.client.empty() ? find_event(timeline, options.id) : nullptr;
-  const request_id request{options.id, options.client};
   if (!options.is_event) {
-    const auto commands = commands_by_client(timeline, request);
-    if (event && !commands.empty())
+    auto finder = trace::in_background([&] { return trace::delay_finder(timeline); });
+    const trace::request_list requests(timeline);
+    const auto found = find_requests(requests, {options.id, options.client});
+    if (event && !found.empty())
       fmt::print("{0} is also the id of an event; for that, use explain --event {0}\n", options.id);
-    if (commands.size() > 1) {
-      fmt::print("{} clients sent a request {}; choose one with:\n", commands.size(), options.id);
-      for (const auto& [client, command] : commands)
-        fmt::print("  --client {}  {}\n", client, ellipsize(command, max_description_bytes));
+    if (found.size() > 1) {
+      fmt::print("{} clients sent a request {}; choose one with:\n", found.size(), options.id);
+      for (const auto* const asked : found)
+        fmt::print("  --client {}  {}\n", asked->client,
+                   printable(fmt::to_string(fmt::join(asked->command, " ")), max_description_bytes));
       return bad_input;
     }
-    if (explain_request(timeline, request, options.is_verbose))
+    if (explain_request(timeline, finder.get(), found.empty() ? nullptr : found.front(), options))
       return success;
   }
   if (event)

@@ -4,13 +4,13 @@
 #include "app/trace/command.hpp"
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/reorder_buffer.hpp"
-#include "app/trace/record_source.hpp"
+#include "app/trace_file.hpp"
+#include "testkit/check/trace/completeness.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <memory>
 #include <optional>
-#include <sstream>
 
 namespace troupe::trace_app {
 
@@ -26,8 +26,6 @@ struct export_options {
   std::optional<double> until_s;
 };
 
-bool exports_history(const export_options& options) { return options.to == "history"; }
-
 std::string reject_removed_format(const std::string& name) {
   return name == "shiviz" || name == "porcupine"
              ? name + " has been removed: use `troupe-trace html`, or --to perfetto"
@@ -40,40 +38,73 @@ bool in_time_range(const export_options& options, std::int64_t elapsed_ns) {
          (!options.until_s || elapsed_s <= *options.until_s);
 }
 
-/// Stops at a write error, which the stream then has.
-void convert(const export_options& options, record_source& records, std::ostream& out) {
-  std::string text;
-  const auto exporter = exports_history(options) ? trace::to_history(text) : trace::to_perfetto(text);
-  trace::reorder_buffer ordered([&](const trace::trace_record& record) {
-    exporter->add(record);
-    if (text.size() >= write_chunk_bytes) {
-      out << text;
-      text.clear();
+/// Takes records in the order of their file, and writes the events of those in the time range.
+class perfetto_writer {
+ public:
+  perfetto_writer(const export_options& options, std::int64_t start_time, std::ostream& out)
+      : options_(options), start_time_(start_time), out_(out) {}
+
+  /// Returns false after a write error, which the stream then has.
+  bool add(const std::vector<trace::trace_record>& records) {
+    for (const auto& record : records) {
+      if (out_ && in_time_range(options_, record.begin - start_time_))
+        ordered_.add(record);
+      if (text_.size() >= write_chunk_bytes) {
+        out_ << text_;
+        text_.clear();
+      }
     }
+    return static_cast<bool>(out_);
+  }
+  void finish() {
+    ordered_.finish();
+    exporter_->finish();
+    out_ << text_;
+  }
+
+ private:
+  const export_options& options_;
+  std::int64_t start_time_;
+  std::ostream& out_;
+  std::string text_;
+  std::unique_ptr<trace::exporter> exporter_ = trace::to_perfetto(text_);
+  trace::reorder_buffer ordered_{[this](const trace::trace_record& record) { exporter_->add(record); }};
+};
+
+/// Streams a single file, which may therefore exceed memory. Several files are merged first.
+void export_perfetto(const export_options& options) {
+  if (options.input.files.size() > 1 || options.input.run != 0) {
+    const auto& timeline = options.input.read();
+    return app::write_file(options.out, [&](std::ostream& out) {
+      perfetto_writer writer(options, timeline.start_time(), out);
+      writer.add(timeline.records());
+      writer.finish();
+    });
+  }
+  app::trace_file input(options.input.files.front());
+  auto file = input.header();
+  app::write_file(options.out, [&](std::ostream& out) {
+    perfetto_writer writer(options, file.start_time, out);
+    trace::read_blocks(input.rest(), file, [&](const auto& records) { return writer.add(records); });
+    if (out)
+      app::warn_if_incomplete(file, stderr);
+    writer.finish();
   });
-  for (trace::trace_record record; out && records.next(record); record = {})
-    if (in_time_range(options, record.begin - records.start_time()))
-      ordered.add(std::move(record));
-  ordered.finish();
+}
+
+void export_history(const export_options& options) {
+  if (options.from_s || options.until_s)
+    throw usage_error("--from and --until cannot be used with history: a partial history cannot be checked");
+  const auto& timeline = options.input.read();
   // A history cannot say that it is partial, so its check would pass or fail without reason.
-  if (const auto gap = exports_history(options) ? records.find_gap() : ""; !gap.empty())
+  if (const auto gap = trace::find_gap(timeline); !gap.empty())
     throw usage_error("no history is written, because it would be incomplete: " + gap);
-  exporter->finish();
-  out << text;
+  app::write_file(options.out, trace::to_history(timeline));
 }
 
 exit_status export_trace(const export_options& options) {
-  if (exports_history(options) && (options.from_s || options.until_s))
-    throw usage_error("--from and --until cannot be used with history: a partial history cannot be checked");
   app::reject_overwriting_input(options.out);
-  record_source records(options.input);
-  if (exports_history(options)) {
-    std::ostringstream history; // a refusal leaves the output as it is
-    convert(options, records, history);
-    app::write_file(options.out, history.str());
-  } else {
-    app::write_file(options.out, [&](std::ostream& out) { convert(options, records, out); });
-  }
+  options.to == "history" ? export_history(options) : export_perfetto(options);
   return success;
 }
 

@@ -1,12 +1,13 @@
 #include "app/trace/filter.hpp"
 
 #include <algorithm>
+#include <cstring>
 
 namespace troupe::trace_app {
 
 namespace {
 
-bool contains(const std::vector<std::string>& list, const std::string& item) {
+bool contains(const std::vector<std::string>& list, std::string_view item) {
   return std::find(list.begin(), list.end(), item) != list.end();
 }
 
@@ -37,8 +38,9 @@ namespace {
 
 /// Every heartbeat extends the lease, so extensions are noise. The end of a lease is still shown.
 bool only_extends_lease(const trace::trace_record& record) {
-  const auto change = trace::parse(record.raft);
-  return change.members.size() == 1 && change["lease_until"].number() != 0;
+  const auto change = record.raft.view();
+  return change.starts_with(R"({"lease_until":)") && change.find(',') == change.npos &&
+         !change.ends_with(":0}");
 }
 
 /// Checks every argument after the command name, because key positions vary by command.
@@ -58,12 +60,21 @@ bool carries_command(const trace::value& node, const std::vector<std::string>& n
 
 bool has_decision(const trace::trace_record& record, const std::vector<std::string>& names) {
   return std::ranges::any_of(record.decisions, [&](const raft::decision& made) {
-    return contains(names, std::string(trace::name_of(made.what))) ||
-           contains(names, std::string(trace::name_of(made.why.kind)));
+    return contains(names, trace::name_of(made.what)) || contains(names, trace::name_of(made.why.kind));
   });
 }
 
-std::string request_key(const trace::value& id) { return id["client"].text + ' ' + id["MID"].text; }
+std::string request_key(const std::string& client, const std::string& mid) { return client + ' ' + mid; }
+std::string request_key(const trace::value& id) { return request_key(id["client"].text, id["MID"].text); }
+
+/// Whether one of the texts may be a whole value in this JSON. That rules out most records without parsing.
+bool may_contain(std::string_view json, const std::vector<std::string>& texts) {
+  return std::ranges::any_of(texts, [&](const std::string& text) {
+    const bool has_escapes =
+        std::ranges::any_of(text, [](unsigned char ch) { return ch < ' ' || ch == '"' || ch == '\\'; });
+    return has_escapes || ::memmem(json.data(), json.size(), text.data(), text.size()) != nullptr;
+  });
+}
 
 } // namespace
 
@@ -71,6 +82,7 @@ bool filter::matches_keys(const trace::value& node) {
   bool found = node.has("MID") && matched_requests_.contains(request_key(node));
   if (has_any_arg(node["command"], keys)) {
     matched_requests_.insert(request_key(node["id"]));
+    matched_mids_.insert(node["id"]["MID"].text);
     found = true;
   }
   for (const auto& member : node.members)
@@ -84,12 +96,14 @@ bool filter::matches_keys(const trace::value& node) {
 bool filter::matches_network_keys(const trace::trace_record& record) {
   const auto content = trace::parse(record.content);
   if (contains(keys, record.key)) {
-    matched_requests_.insert(record.from + ' ' + record.mid);
+    matched_requests_.insert(request_key(record.from, record.mid));
+    matched_mids_.insert(record.mid.str());
     if (content.has("value"))
       matched_values_.insert(content["value"].text);
   }
-  return (!record.mid.empty() && (matched_requests_.contains(record.from + ' ' + record.mid) ||
-                                  matched_requests_.contains(record.to + ' ' + record.mid))) ||
+  return (!record.mid.empty() && matched_mids_.contains(record.mid.view()) &&
+          (matched_requests_.contains(request_key(record.from, record.mid)) ||
+           matched_requests_.contains(request_key(record.to, record.mid)))) ||
          std::ranges::any_of(content["carries"].items,
                              [this](const auto& item) { return matched_values_.contains(item.text); });
 }
@@ -101,7 +115,19 @@ bool filter::matches_keys(const trace::trace_record& record) {
     return matches_keys(trace::value{.text = {}, .members = {}, .items = trace::requests_in(record)});
   if (record.type == "response_batch")
     return matches_keys(trace::value{.text = {}, .members = {}, .items = trace::replies_in(record)});
-  return matches_keys(trace::parse(record.content));
+  return (may_contain(record.content, keys) || mentions_matched_request(record.content)) &&
+         matches_keys(trace::parse(record.content));
+}
+
+bool filter::mentions_matched_request(std::string_view json) const {
+  constexpr std::string_view label = R"("MID":")";
+  for (auto at = json.find(label); at != json.npos; at = json.find(label)) {
+    json.remove_prefix(at + label.size());
+    if (const auto mid = json.substr(0, json.find('"'));
+        matched_mids_.contains(mid) || mid.find('\\') != mid.npos)
+      return true;
+  }
+  return false;
 }
 
 bool filter::matches(const trace::trace_record& record, std::int64_t start_time) {
@@ -123,20 +149,30 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
   if (!replicas.empty() && !contains(replicas, record.replica) &&
       !(on_network && (contains(replicas, record.from) || contains(replicas, record.to))))
     return false;
-  if (!actors.empty() && !contains(actors, on_network ? "net" : record.to))
+  if (!actors.empty() && !contains(actors, on_network ? "net" : record.to.view()))
     return false;
-  if (types.empty() && terms.empty() && clients.empty() && mids.empty())
-    return true;
-  const auto content = trace::parse(record.content);
-  const bool type_matches =
-      types.empty() || contains(types, record.kind == event_kind::note ? record.event : record.type) ||
-      mentions_any(content, "type", types) || carries_command(content, types) || has_decision(record, types);
-  if (on_network)
-    return type_matches && mentions_any(content, "term", terms) &&
-           (mids.empty() || contains(mids, record.mid)) &&
+  return matches_content(record);
+}
+
+bool filter::matches_content(const trace::trace_record& record) const {
+  std::optional<trace::value> parsed;
+  const auto content = [&]() -> const trace::value& {
+    return parsed ? *parsed : parsed.emplace(trace::parse(record.content));
+  };
+  const auto has_member = [&](std::string_view name, const std::vector<std::string>& wanted) {
+    return wanted.empty() || (may_contain(record.content, wanted) && mentions_any(content(), name, wanted));
+  };
+  const bool has_type =
+      types.empty() || contains(types, record.kind == trace::event_kind::note ? record.event : record.type) ||
+      has_decision(record, types) ||
+      (may_contain(record.content, types) &&
+       (mentions_any(content(), "type", types) || carries_command(content(), types)));
+  if (record.kind == trace::event_kind::network)
+    return has_type && has_member("term", terms) && (mids.empty() || contains(mids, record.mid)) &&
            (clients.empty() || contains(clients, record.from) || contains(clients, record.to));
-  return type_matches && mentions_any(content, "client", clients) && mentions_any(content, "MID", mids) &&
-         (mentions_any(content, "term", terms) || mentions_any(trace::parse(record.raft), "term", terms));
+  return has_type && has_member("client", clients) && has_member("MID", mids) &&
+         (terms.empty() || (record.content.contains(R"("term":)") && has_member("term", terms)) ||
+          (record.raft.contains("term") && mentions_any(trace::parse(record.raft), "term", terms)));
 }
 
 } // namespace troupe::trace_app

@@ -33,7 +33,10 @@ class filter {
   bool matches_keys(const trace::trace_record& record);
   bool matches_network_keys(const trace::trace_record& record);
   bool matches_keys(const trace::value& node);
+  bool mentions_matched_request(std::string_view json) const;
+  bool matches_content(const trace::trace_record& record) const;
 
+  std::set<std::string, std::less<>> matched_mids_;
   std::set<std::string> matched_requests_; ///< clients and MIDs of the requests for `keys`
   std::set<std::string> matched_values_;   ///< the values that they write
 };

@@ -20,7 +20,7 @@ struct html_options {
 
 exit_status html(const html_options& options) {
   app::reject_overwriting_input(options.output_path);
-  const auto timeline = options.input.read();
+  const auto& timeline = options.input.read();
   if (trace::lacks_server_replay(timeline)) // the report checks the replies
     throw app::server_tools_error("a report on a server's trace", "html");
   app::write_file(options.output_path, [&](std::ostream& out) { web::write(timeline, out); });

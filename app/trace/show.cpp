@@ -45,7 +45,7 @@ fmt::text_style style_of(const trace::trace_record& record) {
     return fg(fmt::terminal_color::red);
   if (record.kind == trace::event_kind::note && record.event != "output")
     return fg(fmt::terminal_color::yellow);
-  if (record.raft.find("\"role\"") != record.raft.npos)
+  if (record.raft.contains("\"role\""))
     return fg(fmt::terminal_color::green) | fmt::emphasis::bold;
   return {};
 }
@@ -172,7 +172,7 @@ exit_status show(show_options options) {
                           "not know the names of members");
     return follow(options);
   }
-  const auto timeline = options.input.read();
+  const auto& timeline = options.input.read();
   resolve_replicas(options.filter.replicas, timeline.member_names());
   for (const auto& file : timeline.files())
     fmt::print("{}: {} {}{}\n", file.path, file.mode, file.scenario.empty() ? file.replica : file.scenario,

@@ -5,6 +5,7 @@
 #include "protocol/quote.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/observed_run.hpp"
+#include "testkit/trace/parallel.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -46,13 +47,19 @@ struct leader_period {
   std::string ended_because = {};
 };
 
+struct latency_stats {
+  std::map<std::string, distribution> stages;
+  distribution total;
+  /// The request that has taken longest.
+  std::string slowest_client, slowest_mid;
+  std::optional<trace::delay> slowest_cause;
+};
+
 struct trace_stats {
+  latency_stats latency;
   std::map<std::string, std::size_t> messages;                     ///< handled messages by type
   std::map<std::string, std::map<std::string, std::size_t>> links; ///< by link, then by type and outcome
-  std::map<std::string, distribution> stages;                      ///< latency by stage
-  distribution total;
-  std::tuple<std::int64_t, std::string, trace::delay> slowest; ///< its time, its MID, and its longest delay
-  std::map<std::string, std::uint64_t> depths;                 ///< maximum mailbox depth by actor
+  std::map<std::string, std::uint64_t> depths;                     ///< maximum mailbox depth by actor
   std::vector<leader_period> leader_periods;
   std::int64_t start_time = 0; ///< start of the run, in ns
   std::size_t elections = 0;   ///< number of terms with a candidate
@@ -61,6 +68,9 @@ struct trace_stats {
 void track_leadership(trace_stats& stats, const trace::trace_record& record,
                       std::map<std::string, std::uint64_t>& terms, std::set<std::uint64_t>& campaigns,
                       std::map<std::string, std::size_t>& open_periods) {
+  if (terms.contains(record.replica) && !record.raft.contains(R"("term")") &&
+      !record.raft.contains(R"("role")"))
+    return; // most changes are of indexes or the lease
   const auto change = trace::parse(record.raft);
   // A recording can begin long after an election, with the role that the replica has by then.
   const bool is_found_in_role =
@@ -96,10 +106,11 @@ void add_reasons(std::vector<leader_period>& periods, const trace::timeline& tim
     campaigns.erase(record.replica);
   };
   for (const auto& record : timeline.records()) {
-    if (record.ends_role())
-      end_period(record, record.event == "crash"  ? "it crashed"
-                         : record.event == "exit" ? "it exited"
-                                                  : "its trace ends, as after a kill");
+    if (record.kind == event_kind::note && record.ends_role())
+      end_period(record, record.event == "crash"      ? "it crashed"
+                         : record.event == "exit"     ? "it exited"
+                         : record.sent < record.begin ? "it was killed"
+                                                      : "its trace ends, as after a kill");
     for (const auto& made : record.decisions) {
       if (made.what == raft::act::follows)
         campaigns.erase(record.replica);
@@ -134,71 +145,119 @@ void add_observations(trace_stats& stats, const trace::observed_run& run) {
   for (const auto& claim : run.leaderships)
     stats.leader_periods.push_back(
         {claim.first->begin, claim.last->begin, claim.replica, claim.term.value_or(0)});
-  for (const auto& attempt : run.clients.attempts())
-    if (const auto& op = attempt.operation; op.completion == history::completion::ok)
-      stats.total.samples.push_back(op.return_time - op.call_time);
 }
 
-trace_stats compute_stats(const trace::timeline& timeline) {
-  trace_stats stats;
-  stats.start_time = timeline.start_time();
+latency_stats measure_latencies(const trace::timeline& timeline) {
+  constexpr std::size_t batch = 500;
+  auto pending_finder = trace::in_background([&] { return trace::delay_finder(timeline); });
+  const trace::request_list requests(timeline);
+  const auto finder = pending_finder.get();
+  const auto& all = requests.all();
+  const auto is_counted = [](const trace::request& asked) {
+    return asked.has_latency() && !asked.is_internal;
+  };
+  std::vector<std::vector<std::pair<std::string_view, std::int64_t>>> spent(all.size()); // by stage
+  trace::for_each_index(all.size(), batch, [&](std::size_t i) {
+    if (is_counted(all[i]))
+      for (const auto& part : finder.explain(all[i], 0)) {
+        const auto found = std::ranges::find(spent[i], part.stage, [](const auto& sum) { return sum.first; });
+        (found == spent[i].end() ? spent[i].emplace_back(part.stage, 0) : *found).second += part.ns;
+      }
+  });
+  latency_stats latency;
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (is_counted(all[i]))
+      latency.total.samples.push_back(all[i].latency());
+    for (const auto& [stage, ns] : spent[i])
+      latency.stages[std::string(stage)].samples.push_back(ns);
+  }
+  std::ranges::sort(latency.total.samples);
+  for (auto& [name, stage] : latency.stages)
+    std::ranges::sort(stage.samples);
+  if (const auto* const slowest = requests.slowest()) {
+    latency.slowest_client = slowest->client;
+    latency.slowest_mid = slowest->decisive().mid;
+    if (const auto delays = finder.explain(*slowest, 1); !delays.empty())
+      latency.slowest_cause = delays.front();
+  }
+  return latency;
+}
+
+void count_messages(trace_stats& stats, const trace::timeline& timeline) {
+  struct tally {
+    const trace::trace_record* example = nullptr;
+    std::size_t count = 0;
+    std::uint32_t depth = 0;
+  };
+  // By the addresses of the symbols, which is much faster than by their texts.
+  std::map<std::array<const std::string*, 4>, tally> tallies;
+  for (const auto& record : timeline.records()) {
+    if (record.kind == event_kind::note)
+      continue;
+    const auto& origin = record.kind == event_kind::message ? record.replica : record.from;
+    auto& own = tallies[{&record.type.str(), &origin.str(), &record.to.str(), &record.outcome.str()}];
+    own = {&record, own.count + 1, std::max(own.depth, record.depth)};
+  }
+  for (const auto& [symbols, own] : tallies) {
+    const auto& record = *own.example;
+    if (record.kind == event_kind::network) {
+      stats.links[location_of(record)][fmt::format("{} {}", record.type, record.outcome)] += own.count;
+      continue;
+    }
+    stats.messages[record.type] += own.count;
+    auto& depth = stats.depths[location_of(record)];
+    depth = std::max<std::uint64_t>(depth, own.depth);
+  }
+}
+
+void find_leaders(trace_stats& stats, const trace::timeline& timeline) {
   std::map<std::string, std::uint64_t> terms;
   std::set<std::uint64_t> campaigns;
   std::map<std::string, std::size_t> open_periods;
-  for (const auto& record : timeline.records()) {
-    if (record.kind == event_kind::message) {
-      ++stats.messages[record.type];
-      auto& depth = stats.depths[location_of(record)];
-      depth = std::max(depth, record.depth);
-      if (!record.raft.empty())
-        track_leadership(stats, record, terms, campaigns, open_periods);
-    } else if (record.kind == event_kind::network) {
-      ++stats.links[location_of(record)][fmt::format("{} {}", record.type, record.outcome)];
-    } else if (record.ends_role() && open_periods.contains(record.replica)) {
+  for (const auto& record : timeline.records())
+    if (!record.raft.empty()) {
+      track_leadership(stats, record, terms, campaigns, open_periods);
+    } else if (record.kind == event_kind::note && record.ends_role() &&
+               open_periods.contains(record.replica)) {
       stats.leader_periods[open_periods[record.replica]].to = record.begin;
       open_periods.erase(record.replica);
     }
-  }
   stats.elections = campaigns.size();
   add_reasons(stats.leader_periods, timeline);
-  if (stats.messages.empty())
+  if (!timeline.has_actors())
     add_observations(stats, trace::observed_run(timeline));
-  const trace::delay_finder finder(timeline);
-  for (const auto& request : trace::answered_requests(timeline)) {
-    const auto total = request.ended_at() - request.began_at();
-    stats.total.samples.push_back(total);
-    const auto delays = finder.explain(request);
-    if (!delays.empty() && total > std::get<0>(stats.slowest))
-      stats.slowest = {total, request.mid, delays.front()};
-    std::map<std::string, std::int64_t> spent; // summed over all replicas
-    for (const auto& part : delays)
-      spent[part.stage] += part.ns;
-    for (const auto& [stage, ns] : spent)
-      stats.stages[stage].samples.push_back(ns);
-  }
-  std::sort(stats.total.samples.begin(), stats.total.samples.end());
-  for (auto& [name, stage] : stats.stages)
-    std::sort(stage.samples.begin(), stage.samples.end());
+}
+
+trace_stats compute_stats(const trace::timeline& timeline) {
+  auto latency = trace::in_background([&] { return measure_latencies(timeline); });
+  trace_stats stats;
+  stats.start_time = timeline.start_time();
+  count_messages(stats, timeline);
+  find_leaders(stats, timeline);
+  stats.latency = latency.get();
   return stats;
 }
 
-void print_distribution(const std::string& name, distribution& latency) {
+void print_distribution(const std::string& name, const distribution& latency) {
   fmt::print("  {:<14} {:>8} {:>12} {:>12} {:>12}\n", name, latency.samples.size(),
              format_duration(latency.percentile(50)), format_duration(latency.percentile(99)),
              format_duration(latency.percentile(100)));
 }
 
-void print_text(trace_stats& stats, const trace::replica_namer& namer) {
-  if (!stats.total.samples.empty()) {
-    fmt::print("latency of answered requests:\n  {:<14} {:>8} {:>12} {:>12} {:>12}\n", "stage", "requests",
-               "p50", "p99", "max");
-    for (auto& [name, latency] : stats.stages)
-      print_distribution(name, latency);
-    print_distribution("all", stats.total);
-    if (const auto& [total, mid, longest] = stats.slowest; total > 0)
-      fmt::print("  the slowest was {}, with {} for this: {}\n", printable(mid), format_duration(longest.ns),
-                 longest.text);
-  }
+void print_latencies(const latency_stats& latency) {
+  fmt::print("latency of answered requests:\n  {:<14} {:>8} {:>12} {:>12} {:>12}\n", "stage", "requests",
+             "p50", "p99", "max");
+  for (const auto& [name, stage] : latency.stages)
+    print_distribution(name, stage);
+  print_distribution("all", latency.total);
+  const auto& cause = latency.slowest_cause;
+  fmt::print("  the slowest was {}{}\n", printable(latency.slowest_mid),
+             cause ? fmt::format(", with {} for this: {}", format_duration(cause->ns), cause->text) : "");
+}
+
+void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
+  if (!stats.latency.total.samples.empty())
+    print_latencies(stats.latency);
   fmt::print("elections: {}\n", stats.elections);
   for (const auto& period : stats.leader_periods) {
     const auto id = parse_replica_id(period.leader);
@@ -228,17 +287,29 @@ void print_text(trace_stats& stats, const trace::replica_namer& namer) {
       fmt::print("  {:<12} {:<28} {:>8}\n", link, type, count);
 }
 
+void write_slowest(json::json_writer& out, const latency_stats& latency) {
+  out.member("client", latency.slowest_client);
+  out.member("MID", latency.slowest_mid);
+  out.member("ns", latency.total.samples.back());
+  if (const auto& cause = latency.slowest_cause) {
+    out.member("stage", std::string(cause->stage));
+    out.member("cause", cause->text);
+    out.member("cause_ns", cause->ns);
+  }
+}
+
 void print_json(trace_stats& stats) {
   std::string text;
   json::json_writer out(text, json::layout::indented);
-  if (!stats.total.samples.empty())
-    stats.stages["all"] = stats.total;
+  const auto& total = stats.latency.total;
+  if (!total.samples.empty())
+    stats.latency.stages["all"] = total;
   out.object([&] {
     out.member("messages", stats.messages);
     out.member("links", stats.links);
     out.key("latency");
     out.object([&] {
-      for (const auto& [name, latency] : stats.stages) {
+      for (const auto& [name, latency] : stats.latency.stages) {
         out.key(name);
         out.object([&, &values = latency] {
           out.member("requests", values.samples.size());
@@ -248,6 +319,10 @@ void print_json(trace_stats& stats) {
         });
       }
     });
+    if (!total.samples.empty()) {
+      out.key("slowest");
+      out.object([&] { write_slowest(out, stats.latency); });
+    }
     out.member("elections", stats.elections);
     out.member("leaders", stats.leader_periods, [&](const leader_period& period) {
       out.member("leader", period.leader);

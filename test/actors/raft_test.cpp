@@ -527,7 +527,7 @@ TEST_CASE("raft: a message whose handler throws is still traced") {
   REQUIRE(fixture.stop_reasons == std::vector<std::string>{"raft: logger failed"});
   const auto records = trace::read(format(trace::header{}) + trace::print(ring.records())).records;
   CHECK(records.back().type == "received");
-  CHECK(records.back().content.find("vote_request") != std::string::npos);
+  CHECK(records.back().content.contains("vote_request"));
 }
 
 TEST_CASE("raft: tracing can start and stop with messages queued, and each trace has the full state") {

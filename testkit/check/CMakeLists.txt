@@ -37,7 +37,7 @@ troupe_library(troupe_transactions
     transactions/read.cpp
   PUBLIC troupe_history)
 
-# Checks Raft invariants on a trace, and explains failures. No socket, thread or CAF.
+# Finds the requests in a trace, checks Raft's invariants, and explains delays and failures. No socket, thread or CAF.
 troupe_library(troupe_trace_check INSTALL
   SOURCES
     trace/client_attempts.cpp
@@ -49,5 +49,8 @@ troupe_library(troupe_trace_check INSTALL
     trace/explanation.cpp
     trace/invariant_checker.cpp
     trace/observed_run.cpp
+    trace/outages.cpp
+    trace/requests.cpp
+    trace/retries.cpp
     trace/value_evidence.cpp
   PUBLIC troupe_trace troupe_history troupe_state)

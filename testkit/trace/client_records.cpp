@@ -1,7 +1,10 @@
-// Finds the clients' requests and replies in the records of a replica or a server; see
+// Finds the clients' requests, their entries and their replies in the records of a replica or a server; see
 // docs/internals/trace_format.md.
 
 #include "testkit/trace/reader.hpp"
+
+#include <algorithm>
+#include <charconv>
 
 namespace troupe::trace {
 
@@ -9,6 +12,17 @@ namespace {
 
 value string_value(std::string_view text) { return {std::string(text), true, {}, {}}; }
 value object_value(std::vector<member> members) { return {{}, false, std::move(members), {}}; }
+
+// These two spare the copies of whole trees.
+value take(value object, std::string_view name) {
+  const auto found = std::ranges::find(object.members, name, &member::name);
+  return found == object.members.end() ? value() : std::move(found->val);
+}
+std::vector<value> only(value item) {
+  std::vector<value> list;
+  list.push_back(std::move(item));
+  return list;
+}
 
 /// The id that labels the log entries of a server's request.
 value request_label(const value& batch, const value& key) {
@@ -81,15 +95,15 @@ std::vector<value> requests_in(const trace_record& record) {
   if (record.kind != event_kind::message) // a foreign replica may give its messages any type
     return {};
   if (record.type == "client_request")
-    return {parse(record.content)};
+    return only(parse(record.content));
   if (record.type == "request_batch")
     return server_requests(parse(record.content));
   if (record.type == "from_router") {
-    auto messages = parse(record.content)["messages"].items;
+    auto messages = take(parse(record.content), "messages").items;
     std::erase_if(messages, [](const value& message) { return message["type"].text != "node_request"; });
     return messages;
   }
-  return record.type == "client_requests" ? parse(record.content)["list"].items : std::vector<value>();
+  return record.type == "client_requests" ? take(parse(record.content), "list").items : std::vector<value>();
 }
 
 std::span<const value> logged_requests(const value& payload) {
@@ -102,8 +116,43 @@ std::vector<value> replies_in(const trace_record& record) {
   if (record.kind != event_kind::message)
     return {};
   if (record.type == "send_reply")
-    return {parse(record.content)["reply"]};
+    return only(take(parse(record.content), "reply"));
   return record.type == "response_batch" ? server_replies(parse(record.content)) : std::vector<value>();
+}
+
+std::uint64_t last_index_in(const trace_record& record) {
+  if (record.kind != event_kind::message || record.to != "router")
+    return 0;
+  if (record.type == "install_snapshot")
+    return parse(record.content)["snapshot"]["last_index"].number();
+  if (record.type != "committed")
+    return 0;
+  // Most of these records repeat known entries, so it pays not to parse them. The recorder writes an entry's
+  // index directly after its term, and within a string the quotes would be escaped.
+  constexpr std::string_view term = R"({"term":)", index = R"(,"index":)";
+  const auto content = record.content.view();
+  if (const auto at = content.rfind(term); at != content.npos) {
+    auto rest = content.substr(at + term.size());
+    rest.remove_prefix(std::min(rest.size(), rest.find(',')));
+    if (std::uint64_t last = 0;
+        rest.starts_with(index) &&
+        std::from_chars(rest.data() + index.size(), rest.data() + rest.size(), last).ec == std::errc())
+      return last;
+  }
+  const auto entries = take(parse_without_payloads(content), "entries").items;
+  return entries.empty() ? 0 : entries.back()["index"].number();
+}
+
+void for_each_commit(const timeline& run,
+                     const std::function<void(const trace_record&, const value& entry)>& function) {
+  std::uint64_t committed = 0;
+  for (const auto& record : run.records())
+    if (record.type == "committed" && last_index_in(record) > committed)
+      for (const auto content = parse(record.content); const auto& entry : content["entries"].items)
+        if (const auto index = entry["index"].number(); index > committed) {
+          committed = index;
+          function(record, entry);
+        }
 }
 
 command read_command(const value& args) {

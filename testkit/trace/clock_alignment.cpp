@@ -42,7 +42,7 @@ min_delays measure_min_delays(const std::vector<recording>& files) {
                    record.begin);
       } else if (record.type == "received" || record.type == "from_peer") {
         const auto content = parse(record.content);
-        add_time(received, record.replica + ' ' + message_key(content["from"].text, content["message"]),
+        add_time(received, record.replica.str() + ' ' + message_key(content["from"].text, content["message"]),
                  file.clock, record.sent);
       }
     }
@@ -76,8 +76,9 @@ std::int64_t offset_by_date(const recording& first, const recording& file) {
 }
 
 /// Shifts the end of a lease, which is a time inside the JSON of a change. 0 means that there is no lease.
-void shift_lease(std::string& change, std::int64_t offset) {
+void shift_lease(trace_record& record, std::int64_t offset) {
   constexpr std::string_view label = R"("lease_until":)";
+  const auto change = record.raft.view();
   const auto found = change.find(label);
   if (found == change.npos)
     return;
@@ -85,7 +86,8 @@ void shift_lease(std::string& change, std::int64_t offset) {
   std::int64_t until = 0;
   const auto* const end = std::from_chars(change.data() + at, change.data() + change.size(), until).ptr;
   if (until > 0 && until < INT64_MAX - std::max<std::int64_t>(offset, 0))
-    change.replace(at, static_cast<std::size_t>(end - change.data()) - at, std::to_string(until + offset));
+    record.raft = record.keep(fmt::format("{}{}{}", change.substr(0, at), until + offset,
+                                          change.substr(static_cast<std::size_t>(end - change.data()))));
 }
 
 void shift_times(recording& file, std::int64_t offset) {
@@ -93,7 +95,7 @@ void shift_times(recording& file, std::int64_t offset) {
   for (auto& record : file.records) {
     for (auto* timestamp : {&record.sent, &record.begin, &record.end})
       *timestamp += offset;
-    shift_lease(record.raft, offset);
+    shift_lease(record, offset);
   }
 }
 

@@ -15,6 +15,9 @@ constexpr std::int64_t max_end_difference_ns = 100'000'000;
 /// A message may still be on its way for this long, unless a later one of its link has arrived.
 constexpr std::int64_t max_flight_ns = 1'000'000'000;
 
+/// A running node records a tick five times a second, so its trace ends less than this before its process.
+constexpr std::int64_t max_silence_ns = 1'000'000'000;
+
 /// The time that the file of one process covers.
 struct lifetime {
   std::int64_t from = 0;
@@ -38,11 +41,29 @@ bool has_recorded_crash(const std::vector<recording>& files, const std::string& 
   });
 }
 
+/// When a peer has seen that the connection from a process has closed, soon after the end of its file.
+std::optional<std::int64_t> find_disconnection(const std::vector<recording>& files, const recording& ended) {
+  if (ended.complete || (!ended.records.empty() && ended.records.back().event == "unknown"))
+    return std::nullopt; // only its tracing has stopped
+  const auto from = ended.end_time();
+  auto earliest = INT64_MAX, restart = INT64_MAX;
+  for (const auto& file : files) {
+    if (file.replica == ended.replica && file.start_time > from)
+      restart = std::min(restart, file.start_time);
+    for (const auto& record : file.records)
+      if (record.begin >= from && record.type == "connection_closed" &&
+          parse(record.content)["peer"].text == ended.replica)
+        earliest = std::min(earliest, record.sent);
+  }
+  return earliest < std::min(restart, from + max_silence_ns) ? std::optional(std::max(earliest, from))
+                                                             : std::nullopt;
+}
+
 void add_trace_ends(const std::vector<recording>& files, std::vector<trace_record>& derived) {
   auto run_end = INT64_MIN;
   for (const auto& file : files)
     run_end = std::max(run_end, file.end_time());
-  for (std::size_t i = 0; i < files.size(); ++i) {
+  for (std::uint32_t i = 0; i < files.size(); ++i) {
     const auto& file = files[i];
     const auto life = lifetime_of(file);
     if (file.replica.empty() || life.has_exited ||
@@ -50,11 +71,14 @@ void add_trace_ends(const std::vector<recording>& files, std::vector<trace_recor
         has_recorded_crash(files, file.replica, life))
       continue;
     auto& note = derived.emplace_back();
-    note.event = "unknown";
-    note.replica = file.replica;
-    note.text = file.complete ? "its trace ends here"
-                              : "its trace ends here: it was killed, or its file was cut short";
-    note.sent = note.begin = note.end = life.to;
+    const auto gone_at = find_disconnection(files, file);
+    note.event = note.keep("unknown");
+    note.replica = note.keep(file.replica);
+    note.text = note.keep(gone_at         ? "it was killed, between the end of its trace and this time"
+                          : file.complete ? "its trace ends here"
+                                          : "its trace ends here: it was killed, or its file was cut short");
+    note.sent = life.to;
+    note.begin = note.end = gone_at.value_or(life.to);
     note.file = i;
   }
 }
@@ -82,11 +106,12 @@ class delivery_matcher {
         if (const auto outcome = outcome_of(identity.second, ends.second, state)) {
           auto& loss = derived.emplace_back();
           loss.kind = event_kind::network;
-          loss.event = "network";
+          loss.event = loss.keep("network");
           loss.cause = message.sender->id;
-          std::tie(loss.from, loss.to) = ends;
-          loss.type = message.type;
-          loss.outcome = *outcome;
+          loss.from = loss.keep(ends.first);
+          loss.to = loss.keep(ends.second);
+          loss.type = loss.keep(message.type);
+          loss.outcome = loss.keep(*outcome);
           loss.sent = loss.begin = loss.end = identity.second;
           loss.file = message.sender->file;
         }
@@ -107,15 +132,16 @@ class delivery_matcher {
     for (const auto& item : content["messages"].items)
       for (const auto& to : members)
         if (to != record.replica && (item["to"].text == to || item["to"].text == "FFFF"))
-          links_[{record.replica, to}].unmatched.emplace(std::pair(item["message"].print(), record.begin),
-                                                         sent_message{&record, item["message"]["type"].text});
+          links_[{record.replica.str(), to}].unmatched.emplace(
+              std::pair(item["message"].print(), record.begin),
+              sent_message{&record, item["message"]["type"].text});
   }
 
   /// Of identical messages, the latest one counts as arrived.
   void match(const trace_record& record) {
     const auto content = parse(record.content);
     const auto text = content["message"].print();
-    auto& state = links_[{content["from"].text, record.replica}];
+    auto& state = links_[{content["from"].text, record.replica.str()}];
     auto sent = state.unmatched.upper_bound({text, record.begin});
     if (sent == state.unmatched.begin() || (--sent)->first.first != text)
       return;

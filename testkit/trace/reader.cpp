@@ -1,265 +1,63 @@
+// Divides a file into blocks of whole lines, which several threads parse.
+
 #include "testkit/trace/reader.hpp"
 
-#include "actors/json/rapidjson.hpp"
-#include "actors/trace/recorder.hpp"
+#include "testkit/trace/line_parser.hpp"
+#include "testkit/trace/parallel.hpp"
 
-#include <algorithm>
-#include <charconv>
+#include <deque>
 #include <fmt/format.h>
-#include <rapidjson/error/en.h>
 
 namespace troupe::trace {
 
 namespace {
 
-using json::json_value;
+constexpr std::size_t block_bytes = std::size_t{1} << 20U;
 
-std::string print_json(const json_value& node) {
-  json::string_buffer buffer;
-  json::sax_writer<json::string_buffer> writer(buffer);
-  node.Accept(writer);
-  return {buffer.GetString(), buffer.GetSize()};
-}
+class block_splitter {
+ public:
+  explicit block_splitter(const byte_source& source) : source_(source) {}
 
-value convert(const json_value& node) {
-  value result;
-  if (node.IsObject()) {
-    for (const auto& item : node.GetObject())
-      result.members.push_back(
-          {std::string(item.name.GetString(), item.name.GetStringLength()), convert(item.value)});
-  } else if (node.IsArray()) {
-    for (const auto& item : node.GetArray())
-      result.items.push_back(convert(item));
-  } else if (node.IsString()) {
-    result.text.assign(node.GetString(), node.GetStringLength());
-    result.is_string = true;
-  } else {
-    result.text = print_json(node);
+  bool is_at_end() const { return is_at_end_; }
+
+  /// Only the last block can end within a line.
+  std::string next() {
+    auto block = std::exchange(rest_, {});
+    for (;;) {
+      const auto size = block.size();
+      block.resize(size + block_bytes);
+      const auto added = source_(std::span(block).subspan(size));
+      block.resize(size + added);
+      is_at_end_ = added < block_bytes;
+      if (is_at_end_)
+        return block;
+      if (const auto newline = std::string_view(block).substr(size).rfind('\n'); newline != block.npos) {
+        rest_ = block.substr(size + newline + 1);
+        block.resize(size + newline + 1);
+        return block;
+      }
+    }
   }
-  return result;
-}
 
-constexpr unsigned parse_flags = rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag;
-constexpr std::size_t max_line_bytes = std::size_t{64} << 20U;
-constexpr std::size_t max_nesting_depth = 100; // real records stay below ten
-
-/// Values are traversed recursively, so unbounded nesting would overflow the stack.
-bool nests_too_deep(std::string_view line) {
-  std::size_t depth = 0;
-  bool in_string = false;
-  for (std::size_t i = 0; i < line.size(); ++i) {
-    const char ch = line[i];
-    if (in_string && ch == '\\')
-      ++i; // skip the escaped character
-    else if (in_string)
-      in_string = ch != '"';
-    else if (ch == '"')
-      in_string = true;
-    else if ((ch == '{' || ch == '[') && ++depth > max_nesting_depth)
-      return true;
-    else if ((ch == '}' || ch == ']') && depth > 0)
-      --depth;
-  }
-  return false;
-}
-
-void parse_line(json::json_document& document, std::string_view line) {
-  if (line.size() > max_line_bytes)
-    throw read_error("is too long");
-  if (nests_too_deep(line))
-    throw read_error("is nested too deeply");
-  document.Parse<parse_flags>(line.data(), line.size());
-  if (document.HasParseError())
-    throw read_error(fmt::format("is not JSON: {} (at byte {})",
-                                 rapidjson::GetParseError_En(document.GetParseError()),
-                                 document.GetErrorOffset()));
-  if (!document.IsObject())
-    throw read_error("is not an object");
-}
-
-std::string text_of(const json_value& object, const char* name) {
-  const auto found = object.FindMember(name);
-  if (found == object.MemberEnd())
-    return {};
-  if (!found->value.IsString())
-    throw read_error(fmt::format("{} must be a string", name));
-  return {found->value.GetString(), found->value.GetStringLength()};
-}
-
-std::uint64_t number_of(const json_value& object, const char* name) {
-  const auto found = object.FindMember(name);
-  if (found == object.MemberEnd())
-    return 0;
-  if (!found->value.IsUint64())
-    throw read_error(fmt::format("{} must be a non-negative integer", name));
-  return found->value.GetUint64();
-}
-
-/// Bounds timestamps so that their differences cannot overflow.
-constexpr std::int64_t max_time_ns = 100LL * 366 * 86'400 * 1'000'000'000;
-/// A later date counts as unknown, for the same reason.
-constexpr std::uint64_t max_date_ms = 200ULL * 366 * 86'400 * 1'000;
-
-std::int64_t time_of(const json_value& object, const char* name) {
-  const auto found = object.FindMember(name);
-  if (found == object.MemberEnd() || !found->value.IsInt64())
-    throw read_error(fmt::format("{} must be an integer in nanoseconds", name));
-  const auto time_ns = found->value.GetInt64();
-  if (time_ns < -max_time_ns || time_ns > max_time_ns)
-    throw read_error(fmt::format("{} is out of range", name));
-  return time_ns;
-}
-
-replica_id replica_of(const json_value& object, const char* name) {
-  return parse_replica_id(text_of(object, name)).value_or(no_replica);
-}
-
-/// Skips the decisions that only a later version knows.
-std::vector<raft::decision> read_decisions(const json_value& list) {
-  if (!list.IsArray() ||
-      !std::all_of(list.Begin(), list.End(), [](const auto& item) { return item.IsObject(); }))
-    throw read_error("decisions must be a list of objects");
-  std::vector<raft::decision> decisions;
-  for (const auto& item : list.GetArray()) {
-    const auto what = parse_act(text_of(item, "act"));
-    const auto kind = parse_reason(text_of(item, "because"));
-    if (!what || !kind)
-      continue;
-    decisions.push_back({.what = *what,
-                         .peer = replica_of(item, "peer"),
-                         .why = {.kind = *kind,
-                                 .other = replica_of(item, "other"),
-                                 .count = static_cast<std::uint32_t>(number_of(item, "count")),
-                                 .term = {number_of(item, "term")},
-                                 .own_term = {number_of(item, "own_term")},
-                                 .index = {number_of(item, "index")},
-                                 .own_index = {number_of(item, "own_index")},
-                                 .time = duration(item.HasMember("time") ? time_of(item, "time") : 0)}});
-  }
-  return decisions;
-}
-
-trace_record to_record(const json_value& document) {
-  trace_record record;
-  record.event = text_of(document, "event");
-  if (record.event.empty())
-    throw read_error("event is missing");
-  record.id = number_of(document, "id");
-  record.cause = number_of(document, "cause");
-  record.lamport = number_of(document, "lamport");
-  record.replica = text_of(document, "replica");
-  record.from = text_of(document, "from");
-  record.to = text_of(document, "to");
-  record.type = text_of(document, "type");
-  record.outcome = text_of(document, "outcome");
-  record.mid = text_of(document, "MID");
-  record.key = text_of(document, "key");
-  record.text = text_of(document, "text");
-  record.depth = number_of(document, "depth");
-  if (const auto found = document.FindMember("content"); found != document.MemberEnd())
-    record.content = print_json(found->value);
-  if (record.event == "message") {
-    record.kind = event_kind::message;
-    record.sent = time_of(document, "sent");
-    record.begin = time_of(document, "begin");
-    record.end = time_of(document, "end");
-    if (const auto found = document.FindMember("raft"); found != document.MemberEnd())
-      record.raft = print_json(found->value);
-    if (const auto found = document.FindMember("decisions"); found != document.MemberEnd())
-      record.decisions = read_decisions(found->value);
-  } else {
-    record.kind = record.event == "network" ? event_kind::network : event_kind::note;
-    record.sent = record.begin = record.end = time_of(document, "at");
-    if (document.HasMember("arrival"))
-      record.end = std::max(record.begin, time_of(document, "arrival"));
-  }
-  return record;
-}
-
-void read_header(recording& result, std::string_view line) {
-  json::json_document document;
-  try {
-    parse_line(document, line);
-    if (text_of(document, "event") != "header" || !document.HasMember("format"))
-      throw read_error("no header");
-  } catch (const read_error&) {
-    throw read_error("not a trace file: missing header");
-  }
-  const auto version = number_of(document, "format");
-  if (version != format_version)
-    throw read_error(fmt::format("unsupported trace format {} (expected {})", version, format_version));
-  result.mode = text_of(document, "mode");
-  result.program = text_of(document, "program");
-  result.scenario = text_of(document, "scenario");
-  result.replica = text_of(document, "replica");
-  result.command = text_of(document, "command");
-  result.clock = text_of(document, "clock");
-  if (const auto date = number_of(document, "date"); date <= max_date_ms)
-    result.date_ms = static_cast<std::int64_t>(date);
-  result.seed = number_of(document, "seed");
-  result.replicas = number_of(document, "replicas");
-  if (const auto members = document.FindMember("members");
-      members != document.MemberEnd() && members->value.IsArray())
-    for (const auto& id : members->value.GetArray())
-      if (id.IsString())
-        result.members.emplace_back(id.GetString(), id.GetStringLength());
-  result.start_time = document.HasMember("began") ? time_of(document, "began") : 0;
-}
+ private:
+  const byte_source& source_;
+  std::string rest_; ///< the beginning of the next line
+  bool is_at_end_ = false;
+};
 
 } // namespace
 
-const value& value::operator[](std::string_view name) const {
-  static const auto& empty_value = *new value; // never destroyed: see `scripts/lint --statics`
-  for (const auto& [key, node] : members)
-    if (key == name)
-      return node;
-  return empty_value;
+const std::string& symbol::empty_string() {
+  static const auto& empty = *new std::string; // never destroyed: see `scripts/lint --statics`
+  return empty;
 }
 
-bool value::has(std::string_view name) const {
-  return std::any_of(members.begin(), members.end(), [name](const auto& item) { return item.name == name; });
-}
-
-std::uint64_t value::number() const {
-  std::uint64_t result = 0;
-  std::from_chars(text.data(), text.data() + text.size(), result);
-  return result;
-}
-
-std::string value::bytes() const { return bytes_of(text); }
-
-std::string value::print() const {
-  const auto braced = [](const value& node) {
-    return node.members.empty() ? node.print() : fmt::format("{{{}}}", node.print());
-  };
-  std::string out;
-  if (!members.empty()) {
-    for (const auto& [name, node] : members)
-      out += fmt::format("{}{}={}", out.empty() ? "" : " ", name, braced(node));
-    return out;
-  }
-  if (!items.empty()) {
-    for (const auto& item : items)
-      out += fmt::format("{}{}", out.empty() ? "" : ", ", braced(item));
-    return fmt::format("[{}]", out);
-  }
-  if (!is_string)
-    return text.empty() ? "[]" : text;
-  const bool plain = !text.empty() && std::all_of(text.begin(), text.end(), [](unsigned char ch) {
-    return ch > ' ' && ch != '"' && ch != '=' && ch != 0x7F;
-  });
-  if (plain)
-    return text;
-  json::string_buffer buffer;
-  json::sax_writer<json::string_buffer> writer(buffer);
-  writer.String(text.data(), static_cast<rapidjson::SizeType>(text.size()));
-  return {buffer.GetString(), buffer.GetSize()};
-}
-
-value parse(const std::string& text) {
-  json::json_document document;
-  document.Parse<parse_flags>(text.data(), text.size());
-  return document.HasParseError() ? value{} : convert(document);
+symbol trace_record::keep(std::string_view field) {
+  auto link =
+      std::make_shared<std::pair<std::string, std::shared_ptr<const void>>>(field, std::move(storage));
+  const symbol kept(&link->first);
+  storage = std::move(link);
+  return kept;
 }
 
 std::vector<std::string> describe_decisions(const trace_record& record, const replica_namer& name) {
@@ -269,38 +67,56 @@ std::vector<std::string> describe_decisions(const trace_record& record, const re
   return sentences;
 }
 
-trace_record read_line(std::string_view line) {
-  json::json_document document;
-  parse_line(document, line);
-  return to_record(document);
+void read_blocks(const byte_source& source, recording& file,
+                 const std::function<bool(std::vector<trace_record>&)>& consume) {
+  block_splitter blocks(source);
+  std::deque<std::future<parsed_lines>> pending;
+  const auto max_pending = 2 * core_count();
+  std::size_t line = 1;
+  while (!blocks.is_at_end() || !pending.empty()) {
+    while (!blocks.is_at_end() && pending.size() < max_pending) {
+      auto work = [block = blocks.next()] { return parse_lines(block); };
+      pending.push_back(blocks.is_at_end() ? std::async(std::launch::deferred, std::move(work))
+                                           : in_background(std::move(work)));
+    }
+    auto [records, error] = pending.front().get();
+    pending.pop_front();
+    for (auto& record : records)
+      record.line = static_cast<std::uint32_t>(++line);
+    if (!error.empty())
+      file.parse_error = fmt::format("line {} {}: ignoring the rest of the file", line + 1, error);
+    file.complete = error.empty() && (records.empty() ? file.complete : records.back().event == "end");
+    if (!consume(records) || !error.empty())
+      return;
+  }
+}
+
+void read_records(const byte_source& source, recording& file, std::size_t expected_bytes) {
+  read_blocks(source, file, [&](std::vector<trace_record>& block) {
+    // Growing would need twice the memory for a moment. What is reserved in vain is never touched.
+    if (file.records.empty())
+      file.records.reserve(block.size() + block.size() * (expected_bytes / block_bytes) * 5 / 4);
+    std::ranges::move(block, std::back_inserter(file.records));
+    return true;
+  });
 }
 
 recording read(std::string_view text, std::string path) {
-  recording result;
-  result.path = std::move(path);
-  std::size_t number = 0;
-  while (!text.empty() && result.parse_error.empty()) {
-    const auto newline = text.find('\n');
-    const auto line = text.substr(0, newline);
-    text.remove_prefix(newline == text.npos ? text.size() : newline + 1);
-    if (++number == 1) {
-      read_header(result, line);
-      continue;
-    }
-    try {
-      if (newline == text.npos)
-        throw read_error("is truncated");
-      result.records.push_back(read_line(line));
-      result.records.back().line = number;
-    } catch (const read_error& error) {
-      result.parse_error = fmt::format("line {} {}: ignoring the rest of the file", number, error.what());
-    }
-  }
-  if (number == 0)
+  if (text.empty())
     throw read_error("is empty");
-  result.complete =
-      result.parse_error.empty() && !result.records.empty() && result.records.back().event == "end";
-  return result;
+  recording file;
+  file.path = std::move(path);
+  const auto header = text.substr(0, text.find('\n'));
+  parse_header(header, file);
+  text.remove_prefix(std::min(text.size(), header.size() + 1));
+  const auto copy_next = [&text](std::span<char> buffer) {
+    const auto size = text.copy(buffer.data(), buffer.size());
+    text.remove_prefix(size);
+    return size;
+  };
+  if (!text.empty())
+    read_records(copy_next, file, text.size());
+  return file;
 }
 
 } // namespace troupe::trace

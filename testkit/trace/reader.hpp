@@ -3,41 +3,20 @@
 
 #include "actors/trace/decisions.hpp"
 #include "protocol/command.hpp"
+#include "testkit/trace/symbol.hpp"
+#include "testkit/trace/value.hpp"
+
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <span>
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <unordered_map>
-#include <utility>
 #include <vector>
 
 namespace troupe::trace {
-
-struct member;
-
-/// A JSON value.
-struct value {
-  std::string text; ///< scalars only
-  bool is_string = false;
-  std::vector<member> members; ///< objects only
-  std::vector<value> items;    ///< arrays only
-
-  /// Returns an empty value if the member is missing.
-  const value& operator[](std::string_view name) const;
-  bool has(std::string_view name) const;
-  std::uint64_t number() const; ///< 0 if not a number
-  std::string bytes() const;    ///< of a string, without the escapes of bytes that are not UTF-8
-  /// Formats the value for humans, as `name=value` pairs.
-  std::string print() const;
-};
-
-/// A member of a JSON object.
-struct member {
-  std::string name;
-  value val;
-};
 
 /// A message handled by an actor, a network delivery, or a note: any other event, such as a crash or fault.
 enum class event_kind { message, network, note };
@@ -45,36 +24,38 @@ enum class event_kind { message, network, note };
 /// One line of a trace. Times are in nanoseconds.
 struct trace_record {
   event_kind kind = event_kind::note;
-  /// `message`, `network`, or a note, such as start, crash, fault or violation
-  std::string event;
+  std::uint32_t file = 0;
+  std::uint32_t line = 0;  ///< 0 if the timeline has derived the record
+  std::uint32_t depth = 0; ///< message records: the mailbox depth
   std::uint64_t id = 0;
   std::uint64_t cause = 0; ///< 0 if unknown
-  std::uint64_t lamport = 0;
-  std::string replica; ///< the replica that handled the message, or that the note refers to
-  std::string from;    ///< an actor; in network records, a replica or client
-  std::string to;
-  std::string type;
-  std::int64_t sent = 0;  ///< `sent`, `begin` and `end` differ only in message records
+  /// When a message was enqueued. In an `unknown` note that the timeline has derived, when the process was
+  /// last known to run. Otherwise the same as `begin`.
+  std::int64_t sent = 0;
   std::int64_t begin = 0; ///< when handling started or the event occurred
-  std::int64_t end = 0;
-  std::uint64_t depth = 0; ///< message records: the mailbox depth
-  std::string outcome;     ///< network records: see network_event::outcome
-  std::string mid;         ///< network records: the request's message id
-  std::string key;         ///< network records: the requested key
-  std::string text;        ///< notes only
-  std::string content;     ///< message records: the fields, as JSON
-  std::string raft;        ///< changed fields of the Raft state, as JSON; empty if none
-  std::size_t line = 0;    ///< 0 if the timeline has derived the record
-  std::size_t file = 0;
+  std::int64_t end = 0;   ///< when handling ended, or a network's message arrived
+  symbol event;           ///< `message`, `network`, or a note, such as start, crash, fault or violation
+  symbol replica;         ///< the replica that handled the message, or that the note refers to
+  symbol from;            ///< an actor; in network records, a replica or client
+  symbol to;
+  symbol type;
+  symbol outcome; ///< network records: see network_event::outcome
+  symbol mid;     ///< network records: the request's message id
+  symbol key;     ///< network records: the requested key
+  symbol text;    ///< notes only
+  symbol content; ///< message records: the fields, as compact JSON
+  symbol raft;    ///< changed fields of the Raft state, as compact JSON; empty if none
+  std::uint64_t lamport = 0;
   /// What the Raft core has decided. Empty in a trace of a program that did not record that yet.
-  std::vector<raft::decision> decisions = {};
+  std::span<const raft::decision> decisions;
+  /// Owns the symbols and the decisions. Records that were read together share it.
+  std::shared_ptr<const void> storage;
 
+  /// Returns a symbol for one of this record's fields, and adds its text to the `storage`.
+  symbol keep(std::string_view field);
   /// Whether `replica` has no known role from here on: it has crashed or exited, or its trace ends.
   bool ends_role() const { return event == "crash" || event == "exit" || event == "unknown"; }
 };
-
-/// Parses `trace_record::content` or `trace_record::raft`. Returns an empty value for invalid JSON.
-value parse(const std::string& json);
 
 /// Returns a sentence for each of the record's decisions.
 std::vector<std::string> describe_decisions(const trace_record& record, const replica_namer& name = nullptr);
@@ -89,6 +70,8 @@ std::string message_key(const std::string& from, const value& message);
 /// The replies to clients in this message, each with `type` and `id`. A `client_ok` has `result`, unless it
 /// was lost. A server's replies also have the `bytes` from which `result` is taken.
 std::vector<value> replies_in(const trace_record& record);
+/// The last index that a router gets in this record, in entries or in a snapshot; otherwise 0.
+std::uint64_t last_index_in(const trace_record& record);
 /// Reads an array of strings.
 command read_command(const value& args);
 
@@ -124,6 +107,18 @@ struct read_error : std::runtime_error {
 /// unsupported.
 recording read(std::string_view text, std::string path = {});
 
+/// Reads the next bytes of a file into the buffer, and returns their number. Fewer than fit mean the end.
+using byte_source = std::function<std::size_t(std::span<char> buffer)>;
+
+/// Parses the lines after the header on all cores, and passes their records on in order, a block at a time.
+/// Stops at the first corrupt line, or when `consume` returns false. Sets the file's `parse_error` and
+/// `complete`, but not its `records`.
+void read_blocks(const byte_source& source, recording& file,
+                 const std::function<bool(std::vector<trace_record>&)>& consume);
+/// The same, but adds the records to the file's.
+/// @param expected_bytes  0 if unknown
+void read_records(const byte_source& source, recording& file, std::size_t expected_bytes);
+
 /// Parses a single record, for streaming. Throws read_error.
 trace_record read_line(std::string_view line);
 
@@ -140,9 +135,9 @@ std::vector<std::vector<recording>> group_into_runs(std::vector<recording> files
 /// sorted.
 std::vector<std::string> replica_trace_paths(const std::string& prefix);
 
-/// Returns the records that replica processes cannot write themselves, without ids: `unknown` where a file
-/// ends before its run does and shows no exit, and, without a simulator's file, a `network` record for each
-/// peer message that is known not to have arrived. The times and ids of the files must be comparable.
+/// Returns the records that replica processes cannot write themselves, without ids: `unknown` for a file
+/// that ends before its run does and shows no exit, and, without a simulator's file, a `network` record for
+/// each peer message that is known not to have arrived. The times and ids of the files must be comparable.
 std::vector<trace_record> derive_records(const std::vector<recording>& files);
 
 /// Converts all timestamps to the first file's clock, assuming that the minimum delay between two nodes is
@@ -164,7 +159,11 @@ class timeline {
   /// The earliest start time of all files, in ns.
   std::int64_t start_time() const;
   /// The names that the trace gives to replicas, by their ids.
-  std::map<std::string, std::string> member_names() const;
+  const std::map<std::string, std::string>& member_names() const { return names_; }
+  /// Whether any replica has recorded its own messages. Foreign replicas do not.
+  bool has_actors() const { return has_actors_; }
+  /// Whether the replicas are instances of `troupe::node`.
+  bool has_nodes() const { return has_nodes_; }
   const trace_record* find(std::uint64_t id) const;
   const trace_record* cause_of(const trace_record& record) const { return find(record.cause); }
   /// The direct effects, in chronological order.
@@ -174,18 +173,26 @@ class timeline {
 
  private:
   void merge_records();
+  void index_records();
   void link_processes();
   void link_nodes();
+  void index_effects();
+  std::size_t slot_of(std::uint64_t id) const;
+  trace_record* find_mutable(std::uint64_t id);
 
   std::vector<recording> files_;
   std::vector<trace_record> records_;
-  std::unordered_map<std::uint64_t, std::size_t> by_id_;
-  std::unordered_multimap<std::uint64_t, std::size_t> by_cause_;
+  std::map<std::string, std::string> names_;
+  bool has_actors_ = false;
+  bool has_nodes_ = false;
+  std::vector<std::uint32_t> by_id_; ///< a hash table of positions plus one, with open addressing
+  /// The positions of all effects, ordered by those of their causes, and where each cause's effects begin.
+  std::vector<std::uint32_t> effects_, first_effect_;
 };
 
-/// Returns (old MID, new MID) pairs in chronological order. A course client retries immediately with a new
-/// MID after a redirect or fail. Replicas' files do not link the two, so there a retry is recognized by its
-/// client, command and time, and left out if another request fits too.
-std::vector<std::pair<std::string, std::string>> retried_requests(const timeline& timeline);
+/// Calls the function for each committed entry, with the first record in which a router gets it. Entries that
+/// were in a snapshot are missing.
+void for_each_commit(const timeline& run,
+                     const std::function<void(const trace_record&, const value& entry)>& function);
 
 } // namespace troupe::trace

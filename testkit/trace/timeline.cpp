@@ -3,10 +3,9 @@
 #include "testkit/trace/reader.hpp"
 
 #include <algorithm>
-#include <fmt/format.h>
-#include <fmt/ranges.h>
+#include <bit>
 #include <map>
-#include <optional>
+#include <numeric>
 #include <set>
 #include <utility>
 
@@ -23,72 +22,13 @@ constexpr std::int64_t max_skew_ns = 50'000;
 /// The same after the clocks of several machines have been aligned. A node resends nothing that quickly.
 constexpr std::int64_t max_alignment_error_ns = 10'000'000;
 
-using retry_list = std::vector<std::pair<std::string, std::string>>;
-
-/// Finds the retries of course clients in the replicas' files alone.
-class retry_matcher {
- public:
-  retry_list match(const timeline& timeline) {
-    for (const auto& record : timeline.records())
-      if (record.type == "client_request")
-        for (const auto& request : requests_in(record))
-          on_request(request, record.begin);
-      else if (record.type == "send_reply")
-        for (const auto& reply : replies_in(record))
-          on_reply(reply, record.begin);
-    retry_list retries;
-    for (const auto& [mid, deadline, is_ambiguous, candidates] : rejections_)
-      if (!is_ambiguous && candidates.size() == 1)
-        retries.emplace_back(mid, candidates.front());
-    return retries;
-  }
-
- private:
-  struct rejection {
-    std::string mid;
-    std::int64_t deadline = 0;             ///< for the retry
-    bool is_ambiguous = false;             ///< an equal request was waiting for its retry too
-    std::vector<std::string> candidates{}; ///< the MIDs of the equal requests that followed
-  };
-  /// The requests of one client that have the same command.
-  struct equal_requests {
-    std::int64_t max_delay_ns = 0;
-    std::optional<std::size_t> last_rejection{};
-  };
-
-  /// Returns the last rejection among these requests, unless it is too late for its retry.
-  rejection* recent_rejection(const equal_requests& group, std::int64_t now) {
-    auto* const last = group.last_rejection ? &rejections_[*group.last_rejection] : nullptr;
-    return last && now <= last->deadline ? last : nullptr;
-  }
-
-  void on_request(const value& request, std::int64_t now) {
-    const auto& id = request["id"];
-    const auto& command = request["command"];
-    auto& group = groups_[id["client"].text + ' ' + command.print()];
-    // A client often reads a key again, but rarely writes the same value again.
-    const bool is_read = !command.items.empty() && command.items.front().text == "GET";
-    group.max_delay_ns = is_read ? 100'000'000 : 1'000'000'000;
-    const bool is_new = group_of_.emplace(id.print(), &group).second;
-    if (auto* const rejected = recent_rejection(group, now); rejected && is_new)
-      rejected->candidates.push_back(id["MID"].text);
-  }
-
-  void on_reply(const value& reply, std::int64_t now) {
-    const auto found = group_of_.find(reply["id"].print());
-    if (reply["type"].text == "client_ok" || found == group_of_.end())
-      return;
-    auto& group = *found->second;
-    const auto* const earlier = recent_rejection(group, now);
-    const bool is_ambiguous = earlier && (earlier->candidates.empty() || earlier->is_ambiguous);
-    group.last_rejection = rejections_.size();
-    rejections_.push_back({reply["id"]["MID"].text, now + group.max_delay_ns, is_ambiguous});
-  }
-
-  std::map<std::string, equal_requests> groups_;    ///< by client and command
-  std::map<std::string, equal_requests*> group_of_; ///< by client and MID
-  std::vector<rejection> rejections_;
-};
+/// Joins the parts of a map's key.
+template <class... Parts>
+std::string key_of(const Parts&... parts) {
+  std::string key;
+  (key.append(std::string_view(parts)).append(" "), ...);
+  return key;
+}
 
 } // namespace
 
@@ -99,24 +39,24 @@ std::string message_key(const std::string& from, const value& message) {
 timeline::timeline(std::vector<recording> files) : files_(std::move(files)) {
   align_clocks(files_);
   merge_records();
+  bool has_network_causes = false;
+  for (const auto& record : records_) {
+    if (record.kind == event_kind::message) {
+      has_actors_ = true;
+      has_nodes_ = has_nodes_ || record.type == "submitted" || record.type == "from_node";
+    } else if (record.kind == event_kind::network) {
+      has_network_causes = has_network_causes || (record.cause != 0 && record.line != 0);
+    }
+  }
   // The simulator writes violations and some output of foreign replicas later than they occur.
-  const auto is_message = [](const trace_record& record) { return record.kind == event_kind::message; };
-  if (files_.size() > 1 || std::none_of(records_.begin(), records_.end(), is_message))
+  if (files_.size() > 1 || !has_actors_)
     std::ranges::stable_sort(records_, {}, &trace_record::begin);
-  for (std::size_t i = 0; i < records_.size(); ++i)
-    if (records_[i].id != 0)
-      by_id_.emplace(records_[i].id, i);
-  const bool has_network_causes =
-      std::any_of(records_.begin(), records_.end(), [](const trace_record& record) {
-        return record.kind == event_kind::network && record.cause != 0 && record.line != 0;
-      });
+  index_records();
   if (!has_network_causes) {
     link_processes();
     link_nodes();
   }
-  for (std::size_t i = 0; i < records_.size(); ++i)
-    if (records_[i].cause != 0)
-      by_cause_.emplace(records_[i].cause, i);
+  index_effects();
 }
 
 std::int64_t timeline::start_time() const {
@@ -125,24 +65,19 @@ std::int64_t timeline::start_time() const {
   return first == files_.end() ? 0 : first->start_time;
 }
 
-std::map<std::string, std::string> timeline::member_names() const {
-  std::map<std::string, std::string> names;
-  for (const auto& record : records_)
-    if (record.event == "name")
-      names[record.replica] = record.text;
-  return names;
-}
-
 void timeline::merge_records() {
+  if (files_.size() == 1) {
+    records_ = std::exchange(files_.front().records, {});
+    return;
+  }
   std::size_t count = 0;
-  for (const auto& file : files_)
-    count += file.records.size();
-  for (std::size_t file_index = 0; file_index < files_.size(); ++file_index) {
+  for (std::uint32_t file_index = 0; file_index < files_.size(); ++file_index) {
     const auto base = file_index * ids_per_file;
     for (auto& record : files_[file_index].records) {
       record.file = file_index;
       record.id += record.id == 0 ? 0 : base;
       record.cause += record.cause == 0 ? 0 : base;
+      ++count;
     }
   }
   auto derived = derive_records(files_);
@@ -153,6 +88,41 @@ void timeline::merge_records() {
     record.id = ++id;
     records_.push_back(std::move(record));
   }
+}
+
+/// Returns the slot of `by_id_` that has this id, or else the free one for it. The ids of a file are
+/// consecutive, so they do not collide with each other, and spare the cache.
+std::size_t timeline::slot_of(std::uint64_t id) const {
+  constexpr std::uint64_t golden_ratio = 0x9E3779B97F4A7C15;
+  const auto step = (id * golden_ratio >> 32U) | 1U; // an odd step reaches all slots
+  for (auto slot = id;; slot += step)
+    if (const auto entry = by_id_[slot &= by_id_.size() - 1]; entry == 0 || records_[entry - 1].id == id)
+      return slot;
+}
+
+/// Of records with the same id, the first counts.
+void timeline::index_records() {
+  by_id_.resize(std::bit_ceil(2 * records_.size() + 1));
+  for (std::uint32_t position = 0; position < records_.size(); ++position) {
+    const auto& record = records_[position];
+    if (auto& entry = by_id_[slot_of(record.id)]; entry == 0 && record.id != 0)
+      entry = position + 1;
+    if (record.kind == event_kind::note && record.event == "name")
+      names_[record.replica] = record.text.str();
+  }
+}
+
+/// A counting sort. Entry 0 stands for the records without a known cause.
+void timeline::index_effects() {
+  std::vector<std::uint32_t> causes;
+  causes.reserve(records_.size());
+  first_effect_.resize(records_.size() + 2);
+  for (const auto& record : records_)
+    ++first_effect_[causes.emplace_back(by_id_[slot_of(record.cause)])];
+  std::partial_sum(first_effect_.begin(), first_effect_.end(), first_effect_.begin());
+  effects_.resize(records_.size());
+  for (auto position = static_cast<std::uint32_t>(records_.size()); position-- > 0;)
+    effects_[--first_effect_[causes[position]]] = position;
 }
 
 /// Links receives to sends by message content. Among identical messages, the latest preceding send wins.
@@ -166,13 +136,13 @@ void timeline::link_processes() {
   std::map<std::string, std::vector<send_event>> requests; // by replica and MID
   for (const auto& record : records_) {
     if (record.kind == event_kind::network && !record.mid.empty())
-      requests[record.to + ' ' + record.mid].push_back({record.begin, record.id});
+      requests[key_of(record.to, record.mid)].push_back({record.begin, record.id});
     if (record.type != "outbound" && record.type != "to_peers")
       continue;
     const auto content = parse(record.content);
     for (const auto& item : content["messages"].items) {
       sent[message_key(record.replica, item["message"])].push_back({record.begin, record.id});
-      links[record.replica + ' ' + item["to"].text + ' ' + item["message"]["type"].text].push_back(
+      links[key_of(record.replica, item["to"].text, item["message"]["type"].text)].push_back(
           {record.begin, record.id});
     }
   }
@@ -187,20 +157,20 @@ void timeline::link_processes() {
     if ((record.type == "received" || record.type == "from_peer") && record.kind == event_kind::message) {
       const auto content = parse(record.content);
       const auto found = sent.find(message_key(content["from"].text, content["message"]));
-      const auto input = by_id_.find(record.cause); // a `datagram` or `link_events`
-      if (found == sent.end() || input == by_id_.end())
+      auto* const input = find_mutable(record.cause); // a `datagram` or `link_events`
+      if (found == sent.end() || !input)
         continue;
       // One read of a server can hold several messages. The first is its cause; the others link to their
       // sends.
-      auto& effect = linked_inputs.insert(input->first).second ? records_[input->second] : record;
+      auto& effect = linked_inputs.insert(input->id).second ? *input : record;
       effect.cause = last_before(found->second, record.begin);
     } else if (record.type == "client_request" && record.kind == event_kind::message) {
-      const auto found = requests.find(record.replica + ' ' + parse(record.content)["id"]["MID"].text);
-      const auto datagram = by_id_.find(record.cause);
-      if (found != requests.end() && datagram != by_id_.end())
-        records_[datagram->second].cause = last_before(found->second, record.begin);
+      const auto found = requests.find(key_of(record.replica, parse(record.content)["id"]["MID"].text));
+      auto* const datagram = find_mutable(record.cause);
+      if (found != requests.end() && datagram)
+        datagram->cause = last_before(found->second, record.begin);
     } else if (record.kind == event_kind::network && record.cause == 0) {
-      const auto found = links.find(record.from + ' ' + record.to + ' ' + record.type);
+      const auto found = links.find(key_of(record.from, record.to, record.type));
       if (found != links.end())
         record.cause = last_before(found->second, record.begin);
     }
@@ -210,7 +180,7 @@ void timeline::link_processes() {
 /// Links what a node has received to the record in which it was sent. Of several messages in one read, the
 /// first is the cause.
 void timeline::link_nodes() {
-  if (std::ranges::count(records_, "from_node", &trace_record::type) == 0)
+  if (!has_nodes_)
     return;
   std::map<std::string, std::uint64_t> sends; // the latest, by sender and content
   auto added = records_.begin();
@@ -229,20 +199,21 @@ void timeline::link_nodes() {
   }
 }
 
+trace_record* timeline::find_mutable(std::uint64_t id) {
+  const auto entry = by_id_[slot_of(id)];
+  return entry == 0 ? nullptr : &records_[entry - 1];
+}
+
 const trace_record* timeline::find(std::uint64_t id) const {
-  const auto found = id == 0 ? by_id_.end() : by_id_.find(id);
-  return found == by_id_.end() ? nullptr : &records_[found->second];
+  const auto entry = by_id_[slot_of(id)];
+  return entry == 0 ? nullptr : &records_[entry - 1];
 }
 
 std::vector<const trace_record*> timeline::effects_of(const trace_record& record) const {
-  std::vector<std::size_t> positions;
-  const auto [first, last] = by_cause_.equal_range(record.id);
-  for (auto i = first; i != last && record.id != 0; ++i)
-    positions.push_back(i->second);
-  std::sort(positions.begin(), positions.end());
   std::vector<const trace_record*> effects;
-  for (const auto position : positions)
-    effects.push_back(&records_[position]);
+  if (const auto entry = by_id_[slot_of(record.id)]; entry != 0)
+    for (auto i = first_effect_[entry]; i < first_effect_[entry + 1]; ++i)
+      effects.push_back(&records_[effects_[i]]);
   return effects;
 }
 
@@ -253,28 +224,6 @@ std::vector<const trace_record*> timeline::path_to(const trace_record& record) c
     path.push_back(step);
   std::reverse(path.begin(), path.end());
   return path;
-}
-
-std::vector<std::pair<std::string, std::string>> retried_requests(const timeline& timeline) {
-  retry_list retries;
-  const trace_record* rejection = nullptr; // set if the previous client event was a redirect or fail
-  std::map<std::string, const trace_record*> requests; // by MID
-  // Records of foreign replicas have no causes, and a chaos client may go on with another request.
-  const auto repeats = [](const trace_record& next, const trace_record& first) {
-    return next.content.empty() ||
-           (next.key == first.key && parse(next.content)["value"].text == parse(first.content)["value"].text);
-  };
-  for (const auto& record : timeline.records()) {
-    if (record.kind != event_kind::network || record.mid.empty())
-      continue;
-    requests.emplace(record.mid, &record);
-    if (rejection && record.from == rejection->to && record.cause == rejection->cause &&
-        record.mid != rejection->mid && repeats(record, *requests[rejection->mid]))
-      retries.emplace_back(rejection->mid, record.mid);
-    rejection =
-        record.outcome == "sent" && (record.type == "redirect" || record.type == "fail") ? &record : nullptr;
-  }
-  return requests.empty() ? retry_matcher().match(timeline) : retries;
 }
 
 } // namespace troupe::trace

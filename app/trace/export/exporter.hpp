@@ -16,7 +16,7 @@ class exporter {
   virtual ~exporter() = default;
   /// Precondition: causes are added before their effects, or not at all (see reorder_buffer.hpp).
   virtual void add(const trace_record& record) = 0;
-  /// Call after the last record. Throws export_error.
+  /// Call after the last record.
   virtual void finish() = 0;
 };
 
@@ -27,7 +27,7 @@ struct export_error : std::runtime_error {
 
 /// Trace Event Format JSON, for Perfetto and chrome://tracing.
 std::unique_ptr<exporter> to_perfetto(std::string& out);
-/// The client history, as input for `troupe-check history`.
-std::unique_ptr<exporter> to_history(std::string& out);
+/// The client history, as input for `troupe-check history`. Throws export_error.
+std::string to_history(const timeline& run);
 
 } // namespace troupe::trace

@@ -15,8 +15,8 @@ namespace troupe::trace {
 
 namespace {
 
-client_history finish_history(history_collector& clients) {
-  auto observed = clients.finish();
+client_history exportable_history(const timeline& run) {
+  auto observed = history_of(run);
   if (observed.observations.empty() && observed.operations.empty())
     throw export_error("the trace contains no client requests");
   if (observed.has_custom_state)
@@ -53,24 +53,15 @@ void escape_if_binary(history::operations& operations) {
       *text = escape(*text);
 }
 
-class history_exporter : public exporter {
- public:
-  explicit history_exporter(std::string& out) : out_(out) {}
-  void add(const trace_record& record) override { clients_.add(record); }
-  void finish() override {
-    auto operations = finish_history(clients_).operations;
-    escape_if_binary(operations);
-    for (const auto& op : operations)
-      history::write(op, out_);
-  }
-
- private:
-  std::string& out_;
-  history_collector clients_;
-};
-
 } // namespace
 
-std::unique_ptr<exporter> to_history(std::string& out) { return std::make_unique<history_exporter>(out); }
+std::string to_history(const timeline& run) {
+  auto operations = exportable_history(run).operations;
+  escape_if_binary(operations);
+  std::string text;
+  for (const auto& op : operations)
+    history::write(op, text);
+  return text;
+}
 
 } // namespace troupe::trace

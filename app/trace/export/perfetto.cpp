@@ -5,7 +5,7 @@
 #include "actors/trace/recorder.hpp"
 #include "app/trace/export/exporter.hpp"
 #include "protocol/utf8.hpp"
-#include "testkit/check/trace/client_attempts.hpp"
+#include "testkit/check/trace/requests.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -53,16 +53,16 @@ bool is_wrapper(const trace_record& record) {
 
 std::string title_of_message(const trace_record& record) {
   const auto inner_type = is_wrapper(record) ? peek_member(record.content, "type") : std::string_view();
-  return inner_type.empty() ? record.type : fmt::format("{} {}", record.type, inner_type);
+  return inner_type.empty() ? record.type.str() : fmt::format("{} {}", record.type, inner_type);
 }
 
 std::string title_of_network(const trace_record& record) {
-  const auto label = record.mid.empty() ? record.type : fmt::format("{} {}", record.type, record.mid);
+  const auto label = record.mid.empty() ? record.type.str() : fmt::format("{} {}", record.type, record.mid);
   if (record.outcome == "dead" || record.outcome == "full")
     return fmt::format("{} from {}: {}", label, record.from, record.outcome);
   if (is_client_id(record.to))
     return fmt::format("{} from {}{}", label, record.from,
-                       record.outcome == "sent" ? "" : ": " + record.outcome);
+                       record.outcome == "sent" ? "" : ": " + record.outcome.str());
   return record.outcome == "sent" ? fmt::format("{} to {}", label, record.to)
                                   : fmt::format("{} to {}: {}", label, record.to, record.outcome);
 }
@@ -88,7 +88,7 @@ std::string title_of(const trace_record& record) {
     title = title_of_network(record);
     break;
   case event_kind::note:
-    title = record.text.empty() ? record.event : fmt::format("{}: {}", record.event, record.text);
+    title = record.text.empty() ? record.event.str() : fmt::format("{}: {}", record.event, record.text);
     break;
   }
   std::replace_if(
@@ -281,7 +281,7 @@ class perfetto_exporter : public exporter {
     if (!is_new && it->second == record.depth)
       return;
     it->second = record.depth;
-    write_counter(span, "mailbox depth of " + record.to, record.depth);
+    write_counter(span, "mailbox depth of " + record.to.str(), record.depth);
   }
 
   void on_raft_change(const value& change, const slice& span) {

@@ -18,19 +18,19 @@ void column::add(std::int64_t value) {
 }
 
 std::int64_t string_table::intern(std::string_view text) {
-  const auto [position, is_new] =
-      ids_.try_emplace(std::string(text), static_cast<std::int64_t>(strings_.size()));
-  if (is_new)
-    strings_.emplace_back(text);
-  return position->second;
+  if (text.empty())
+    return 0;
+  if (const auto found = ids_.find(text); found != ids_.end())
+    return found->second;
+  strings_.emplace_back(text);
+  return ids_[strings_.back()] = std::ssize(strings_) - 1;
 }
 
 std::string zlib_compress(std::string_view bytes) {
   auto size = compressBound(bytes.size());
   std::string out(size, '\0');
-  const auto status =
-      compress2(reinterpret_cast<Bytef*>(out.data()), &size, reinterpret_cast<const Bytef*>(bytes.data()),
-                bytes.size(), Z_DEFAULT_COMPRESSION);
+  const auto status = compress2(reinterpret_cast<Bytef*>(out.data()), &size,
+                                reinterpret_cast<const Bytef*>(bytes.data()), bytes.size(), Z_BEST_SPEED);
   require(status == Z_OK, "zlib cannot deflate {} bytes: {}", bytes.size(), status);
   out.resize(size);
   return out;

@@ -34,13 +34,17 @@ class column {
 /// Interns strings. The empty string has id 0.
 class string_table {
  public:
-  string_table() { intern(""); }
+  string_table() : strings_(1) {}
   std::int64_t intern(std::string_view text);
   const std::vector<std::string>& all() const { return strings_; }
 
  private:
+  struct hash : std::hash<std::string_view> {
+    using is_transparent = void;
+  };
+
   std::vector<std::string> strings_;
-  std::unordered_map<std::string, std::int64_t> ids_;
+  std::unordered_map<std::string, std::int64_t, hash, std::equal_to<>> ids_;
 };
 
 /// Compresses to the zlib format, which DecompressionStream("deflate") expects.

@@ -10,6 +10,7 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
+#include "testkit/trace/parallel.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -31,8 +32,8 @@ struct verdict {
   operation_ids counterexample;
 };
 
-void check_history(const trace::timeline& timeline, std::chrono::nanoseconds limit, verdict& outcome) {
-  const auto observed = trace::history_of(timeline);
+void check_history(const trace::timeline& timeline, const trace::client_history& observed,
+                   std::chrono::nanoseconds limit, verdict& outcome) {
   const auto mark_unchecked = [&outcome](const std::string& reason) {
     if (outcome.state != "ok")
       return;
@@ -96,16 +97,18 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
 verdict recorded_verdict(const trace::timeline& timeline, const trace::trace_record& violation) {
   verdict outcome;
   outcome.state = "violation";
-  outcome.summary = violation.text;
+  outcome.summary = violation.text.str();
   const auto* reply = timeline.cause_of(violation);
   const bool has_reply = reply && reply->kind == trace::event_kind::network;
   outcome.rows.push_back(row_of(timeline, has_reply ? *reply : violation));
   if (has_reply && trace::is_client_id(reply->to))
-    outcome.culprits.emplace(reply->to, reply->mid);
+    outcome.culprits.emplace(reply->to.str(), reply->mid.str());
   return outcome;
 }
 
-verdict check_run(const trace::timeline& timeline, bool is_foreign, std::chrono::nanoseconds limit) {
+verdict check_run(const trace::timeline& timeline, const trace::request_list& requests,
+                  std::chrono::nanoseconds limit) {
+  const bool is_foreign = !timeline.has_actors();
   const auto violation = trace::find_violation(timeline);
   const bool has_bodies = std::ranges::any_of(timeline.records(), trace::has_body);
   if (violation && violation->events.back()->event == "violation" && (is_foreign || has_bodies))
@@ -124,7 +127,7 @@ verdict check_run(const trace::timeline& timeline, bool is_foreign, std::chrono:
       if (record)
         outcome.rows.push_back(row_of(timeline, *record));
   }
-  check_history(timeline, limit, outcome);
+  check_history(timeline, trace::history_of(timeline, requests), limit, outcome);
   if (!violation || violation->events.back()->event != "violation")
     return outcome;
   // Such a violation may be recorded at the end of the run. Show the offending reply or request instead.
@@ -190,9 +193,9 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
 }
 
 /// Embeds data in a script element that browsers do not execute.
-void write_script(std::ostream& out, std::string_view name, std::string_view bytes) {
-  out << "<script type=\"text/plain\" id=\"" << name << "\">" << to_base64(zlib_compress(bytes))
-      << "</script>\n";
+std::string format_script(std::string_view name, std::string_view bytes) {
+  return fmt::format("<script type=\"text/plain\" id=\"{}\">{}</script>\n", name,
+                     to_base64(zlib_compress(bytes)));
 }
 
 void write_tables(std::ostream& out, const std::string& header, const tables& data) {
@@ -203,29 +206,39 @@ void write_tables(std::ostream& out, const std::string& header, const tables& da
   bytes += header;
   for (const auto& col : data.columns)
     bytes += col.bytes();
-  write_script(out, "trace", bytes);
+  out << format_script("trace", bytes);
 }
 
-/// Writes one line per record: the content, the Raft state changes and each decision, with tabs between them.
-/// A decision has the names of its act and its reason, and a sentence. Compact JSON contains no tabs or
+/// A chunk has one line per record: the content, the Raft state changes and each decision, with tabs between
+/// them. A decision has the names of its act and its reason, and a sentence. Compact JSON contains no tabs or
 /// newlines, and the page replaces ids with names.
-void write_contents(std::ostream& out, const trace::timeline& timeline) {
-  std::string chunk;
+std::vector<std::string> format_contents(const trace::timeline& timeline) {
   const auto& records = timeline.records();
-  for (std::size_t i = 0; i < records.size(); ++i) {
-    chunk += records[i].content;
-    chunk += '\t';
-    chunk += records[i].raft;
-    for (std::size_t count = 0; const auto& sentence : trace::describe_decisions(records[i])) {
-      const auto& made = records[i].decisions[count++];
-      chunk += fmt::format("\t{} {} {}", trace::name_of(made.what), trace::name_of(made.why.kind), sentence);
+  std::vector<std::string> scripts((records.size() + records_per_chunk - 1) / records_per_chunk);
+  trace::for_each_index(scripts.size(), 1, [&](std::size_t number) {
+    std::string chunk;
+    for (auto i = number * records_per_chunk; i < std::min(records.size(), (number + 1) * records_per_chunk);
+         ++i) {
+      chunk.append(records[i].content.view()).append("\t").append(records[i].raft.view());
+      for (std::size_t count = 0; const auto& sentence : trace::describe_decisions(records[i])) {
+        const auto& made = records[i].decisions[count++];
+        chunk +=
+            fmt::format("\t{} {} {}", trace::name_of(made.what), trace::name_of(made.why.kind), sentence);
+      }
+      chunk += '\n';
     }
-    chunk += '\n';
-    if ((i + 1) % records_per_chunk != 0 && i + 1 != records.size())
-      continue;
-    write_script(out, fmt::format("contents-{}", i / records_per_chunk), chunk);
-    chunk.clear();
-  }
+    scripts[number] = format_script(fmt::format("contents-{}", number), chunk);
+  });
+  return scripts;
+}
+
+tables fill_tables(const trace::timeline& timeline, const trace::request_list& requests) {
+  auto data = make_tables(timeline);
+  add_rows(data, timeline);
+  add_states(data, timeline);
+  add_carried_values(data, timeline);
+  add_operations(data, timeline, requests);
+  return data;
 }
 
 } // namespace
@@ -235,8 +248,10 @@ void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nano
   const auto page = viewer();
   const auto placeholder = page.find(trace_placeholder);
   require(placeholder != page.npos, "the HTML template has no trace placeholder");
-  auto data = make_tables(timeline);
-  auto outcome = check_run(timeline, data.is_foreign, limit);
+  auto pending_contents = trace::in_background([&] { return format_contents(timeline); });
+  const trace::request_list requests(timeline);
+  auto pending_data = trace::in_background([&] { return fill_tables(timeline, requests); });
+  auto outcome = check_run(timeline, requests, limit);
   if (outcome.state == "ok" && !notes.doubt.empty()) {
     outcome.state = "unknown";
     outcome.summary = "inconclusive: " + notes.doubt;
@@ -244,14 +259,13 @@ void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nano
     outcome.state = "unknown";
     outcome.summary = "passed, but see the findings and the grades";
   }
-  add_rows(data, timeline);
-  add_states(data, timeline);
-  add_carried_values(data, timeline);
-  add_operations(data, timeline, outcome.culprits, outcome.counterexample);
+  auto data = pending_data.get();
+  add_highlights(data, requests, outcome.culprits, outcome.counterexample);
+  const auto contents = pending_contents.get();
   out << page.substr(0, placeholder);
-  const auto chunks = (timeline.records().size() + records_per_chunk - 1) / records_per_chunk;
-  write_tables(out, format_header(data, timeline, outcome, chunks, notes), data);
-  write_contents(out, timeline);
+  write_tables(out, format_header(data, timeline, outcome, contents.size(), notes), data);
+  for (const auto& script : contents)
+    out << script;
   out << page.substr(placeholder + trace_placeholder.size());
 }
 

@@ -1,8 +1,7 @@
 #include "app/web/report/tables.hpp"
 
-#include "testkit/check/trace/client_attempts.hpp"
-
 #include <algorithm>
+#include <unordered_set>
 
 namespace troupe::web {
 
@@ -16,11 +15,12 @@ using trace::trace_record;
 std::string_view inner_type(const trace_record& record) {
   for (const std::string_view prefix :
        {R"("message":{"type":")", R"("command":[")", R"("reply":{"type":")"}) {
-    const auto at = record.content.find(prefix);
-    if (at == record.content.npos)
+    const auto content = record.content.view();
+    const auto at = content.find(prefix);
+    if (at == content.npos)
       continue;
     const auto begin = at + prefix.size();
-    return std::string_view(record.content).substr(begin, record.content.find('"', begin) - begin);
+    return content.substr(begin, content.find('"', begin) - begin);
   }
   return "";
 }
@@ -159,7 +159,7 @@ class log_table {
   explicit log_table(tables& out) : tables_(out) {}
 
   void add(std::int64_t row, const trace_record& record) {
-    const auto content = trace::parse(record.content);
+    const auto content = trace::parse_without_payloads(record.content);
     const auto& batch = content["update"];
     const auto replica = tables_.replica(record.replica);
     if (batch.has("snapshot"))
@@ -215,19 +215,6 @@ class log_table {
   column term_{"log_term", true};
 };
 
-/// The applied index after this record, or 0 if the record applies nothing.
-std::uint64_t applied_by(const trace_record& record) {
-  if (record.to != "router")
-    return 0;
-  if (record.type == "install_snapshot")
-    return trace::parse(record.content)["snapshot"]["last_index"].number();
-  if (record.type != "committed")
-    return 0;
-  const auto content = trace::parse(record.content);
-  const auto& entries = content["entries"].items;
-  return entries.empty() ? 0 : entries.back()["index"].number();
-}
-
 } // namespace
 
 std::int64_t tables::replica(const std::string& name) const {
@@ -237,15 +224,16 @@ std::int64_t tables::replica(const std::string& name) const {
 
 tables make_tables(const trace::timeline& timeline) {
   tables out;
+  std::unordered_set<const std::string*> symbols; // comparing addresses is faster
+  for (const auto& record : timeline.records())
+    if (record.kind == event_kind::network) // its replicas may have no records of their own
+      symbols.insert({&record.from.str(), &record.to.str()});
+    else if (record.event != "name")
+      symbols.insert(&record.replica.str());
   std::set<std::string> ids;
-  for (const auto& record : timeline.records()) {
-    if (record.event == "name")
-      out.names[record.replica] = record.text;
-    else if (record.kind == event_kind::network) // its replicas may have no records of their own
-      ids.insert({record.from, record.to});
-    else
-      ids.insert(record.replica);
-  }
+  for (const auto* const id : symbols)
+    ids.insert(*id);
+  out.names = timeline.member_names();
   std::erase_if(ids, [](const auto& id) { return id.empty() || id == "FFFF" || trace::is_client_id(id); });
   out.replicas.assign(ids.begin(), ids.end());
   const auto names = out.names;
@@ -253,7 +241,7 @@ tables make_tables(const trace::timeline& timeline) {
     if (std::ranges::count_if(names, [&own = name](const auto& other) { return other.second == own; }) > 1 ||
         (name != id && ids.contains(name)))
       name += " (" + id + ")";
-  out.is_foreign = std::ranges::count(timeline.records(), event_kind::message, &trace_record::kind) == 0;
+  out.is_foreign = !timeline.has_actors();
   out.zero_ns = timeline.start_time();
   return out;
 }
@@ -262,13 +250,16 @@ void add_rows(tables& out, const trace::timeline& timeline) {
   column id{"id", true}, begin{"begin", true}, queued{"queued", true}, elapsed{"elapsed", true},
       cause{"cause"}, kind{"kind"}, replica{"replica"}, from{"from"}, to{"to"}, type{"type"}, inner{"inner"},
       outcome_column{"outcome"}, mid{"mid"}, depth{"depth"}, note_row{"note_row"}, note_text{"note_text"};
-  const auto name_of = [&](const std::string& id) { return out.names.contains(id) ? out.names.at(id) : id; };
+  const auto name_of = [&](const std::string& party) -> std::string_view {
+    const auto found = out.names.find(party);
+    return found == out.names.end() ? party : found->second;
+  };
   for (const auto& record : timeline.records()) {
     const auto row = row_of(timeline, record);
     const bool is_message = record.kind == event_kind::message;
     id.add(static_cast<std::int64_t>(record.id));
     begin.add(record.begin - out.zero_ns);
-    queued.add(is_message ? record.begin - record.sent : 0);
+    queued.add(record.begin - record.sent);
     elapsed.add(record.end - record.begin);
     const auto* cause_record = timeline.cause_of(record);
     cause.add(cause_record ? row - row_of(timeline, *cause_record) : 0);
@@ -294,7 +285,7 @@ void add_rows(tables& out, const trace::timeline& timeline) {
 void add_states(tables& out, const trace::timeline& timeline) {
   state_table states(out, out.is_foreign &&
                               std::ranges::any_of(timeline.records(), [](const trace_record& record) {
-                                return record.content.find(R"("role":"append")") != std::string::npos;
+                                return record.content.contains(R"("role":"append")");
                               }));
   log_table logs(out);
   column applied_row{"applied_row"}, applied_replica{"applied_replica"}, applied_index{"applied_index"};
@@ -312,7 +303,7 @@ void add_states(tables& out, const trace::timeline& timeline) {
       states.add(row, record);
     if (record.type == "write" && record.to == "log_store")
       logs.add(row, record);
-    if (const auto index = applied_by(record); index > 0) {
+    if (const auto index = trace::last_index_in(record); index > 0) {
       applied_row.add(row);
       applied_replica.add(out.replica(record.replica));
       applied_index.add(static_cast<std::int64_t>(index));
@@ -327,7 +318,7 @@ void add_states(tables& out, const trace::timeline& timeline) {
 void add_carried_values(tables& out, const trace::timeline& timeline) {
   column row{"carried_row"}, carried{"carried_value"};
   for (const auto& record : timeline.records()) {
-    if (record.kind != event_kind::network)
+    if (!trace::has_body(record))
       continue;
     const auto content = trace::parse(record.content);
     for (const auto& value : content["carries"].items) {

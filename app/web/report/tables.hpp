@@ -2,7 +2,7 @@
 // Converts a timeline to columnar tables. Private to app/web/report.
 
 #include "app/web/report/pack.hpp"
-#include "testkit/trace/reader.hpp"
+#include "testkit/check/trace/requests.hpp"
 
 #include <map>
 #include <set>
@@ -41,8 +41,10 @@ void add_carried_values(tables& out, const trace::timeline& timeline);
 /// A set of (client, MID) pairs.
 using operation_ids = std::set<std::pair<std::string, std::string>>;
 
-/// Adds the client operations. `culprits` are not linearizable, and `counterexample` shows why.
-void add_operations(tables& out, const trace::timeline& timeline, const operation_ids& culprits,
+/// Adds the client operations.
+void add_operations(tables& out, const trace::timeline& timeline, const trace::request_list& requests);
+/// Marks operations. `culprits` are not linearizable, and `counterexample` shows why.
+void add_highlights(tables& out, const trace::request_list& requests, const operation_ids& culprits,
                     const operation_ids& counterexample);
 
 /// The record's index in the timeline.

@@ -125,7 +125,7 @@ type Reading = Awaited<ReturnType<typeof readAll>>;
 function checkPut({ files, page, events, shown }: Reading, source: Source): void {
   const put = page.operations.all.find((op) => op.kind === "SET" && op.outcome === Outcome.ok)!;
   const mid = put.mids.at(-1)!;
-  assert.match(shown, new RegExp(`type=client_ok id={client=${put.client} MID=${mid}}`));
+  assert.match(shown, new RegExp(`type=client_ok id={client=${put.clientId} MID=${mid}}`));
   assert.match(shell(`troupe-trace explain --verbose ${mid} ${files}`), /causal path to client_ok/);
   assert.ok(events.some((e) => e.name === "send_reply client_ok" && e.args.content.reply.id.MID === mid));
   if (source.isIncomplete) shell(`troupe-trace export --to history ${files}`, [2]);

@@ -60,7 +60,7 @@ export function buildTrace(rows: TestRow[]): Promise<Trace> {
   add("applied_row", applied.map((a) => a.row));
   add("applied_replica", applied.map((a) => replica(a.r.replica)));
   add("applied_index", applied.map((a) => a.r.applied!));
-  for (const name of ["client", "kind", "key", "value", "expected", "result", "linearization_row", "index", "outcome", "highlight"]) add(`op_${name}`, []);
+  for (const name of ["client", "kind", "key", "value", "expected", "result", "linearization_row", "index", "outcome", "highlight", "sendings", "untraced"]) add(`op_${name}`, []);
   for (const name of ["call", "done", "linearization_time"]) add(`op_${name}`, [], true);
   for (const name of ["attempt_operation", "attempt_row", "attempt_step", "mid_operation", "mid_text", "carried_row", "carried_value"]) add(name, []);
   const header = JSON.stringify({

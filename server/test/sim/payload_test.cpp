@@ -25,11 +25,11 @@ std::string entry_json(const cluster::operation& op) {
   return data_json(cluster::encode_payload({{"s", 2, 4, 7}, 3, op}));
 }
 
-trace::trace_record make_record(std::string type, std::string content) {
+trace::trace_record make_record(std::string_view type, std::string_view content) {
   trace::trace_record record;
   record.kind = trace::event_kind::message;
-  record.type = std::move(type);
-  record.content = std::move(content);
+  record.type = record.keep(type);
+  record.content = record.keep(content);
   return record;
 }
 

@@ -68,8 +68,8 @@ TEST_CASE("trace: every hop of a SET through a follower is an actor message") {
     if (hop->type == "socket_events")
       path.clear(); // the client's earlier reply caused its request
     if (hop->kind == trace::event_kind::message)
-      path +=
-          (hop->replica == to_string(leader) ? "leader " : "follower ") + hop->to + ": " + hop->type + '\n';
+      path += (hop->replica == to_string(leader) ? "leader " : "follower ") + hop->to.str() + ": " +
+              hop->type.str() + '\n';
   }
   CHECK(path == R"(follower network: socket_events
 follower router: request_batch

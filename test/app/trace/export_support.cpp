@@ -62,9 +62,10 @@ const std::vector<traced_run>& traced_runs() {
 }
 
 export_result export_as(target format, const trace::timeline& timeline) {
+  if (format == target::history)
+    return {trace::to_history(timeline), {}};
   export_result result;
-  const auto exporter =
-      format == target::history ? trace::to_history(result.text) : trace::to_perfetto(result.text);
+  const auto exporter = trace::to_perfetto(result.text);
   trace::reorder_buffer ordered([&](const trace::trace_record& record) {
     result.records.push_back(record);
     exporter->add(record);

@@ -235,8 +235,9 @@ TEST_CASE("report: without replica traces, shows network events and checks no in
   CHECK(report.header["verdict"]["state"].GetString() == std::string("unknown"));
   CHECK(std::string(report.header["verdict"]["summary"].GetString()).find("recorded nothing") !=
         std::string::npos);
-  CHECK(report.texts("op_key") == std::vector<std::string>{"k", "k", "other"});
-  CHECK(report.columns.at("op_outcome") == numbers{2, 0, 1}); // refused, unanswered, ok
+  CHECK(report.texts("op_key") == std::vector<std::string>{"k", "other"});
+  CHECK(report.columns.at("op_outcome") == numbers{0, 1}); // the retry is unanswered
+  CHECK(report.columns.at("op_sendings") == numbers{2, 1});
 }
 
 TEST_CASE("report: an empty command has an empty operation kind") {

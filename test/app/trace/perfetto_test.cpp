@@ -188,9 +188,9 @@ void check_timestamps(const event_index& events, const std::vector<trace::trace_
     CHECK((shift != 0) == event["args"].HasMember("begin_ns"));
     CHECK(ns(event["dur"]) >= record.end - record.begin - shift - 1);
     const auto track = events.thread_names.at(thread_of(event));
-    CHECK(track == (record.kind == trace::event_kind::network ? "wire" : record.to));
+    CHECK(track == (record.kind == trace::event_kind::network ? "wire" : record.to.str()));
     if (record.kind == trace::event_kind::message)
-      CHECK(events.process_names.at(number(event, "pid")) == "replica " + record.replica);
+      CHECK(events.process_names.at(number(event, "pid")) == "replica " + record.replica.str());
   }
   CHECK(events.by_record.size() == expected);
 }
@@ -201,8 +201,8 @@ void check_counters(const event_index& events, const std::vector<trace::trace_re
   for (const auto& record : records) {
     if (record.kind != trace::event_kind::message)
       continue;
-    auto& maximum = max_depths[record.replica + "mailbox depth of " + record.to];
-    maximum = std::max(maximum, record.depth);
+    auto& maximum = max_depths[record.replica.str() + "mailbox depth of " + record.to.str()];
+    maximum = std::max<std::uint64_t>(maximum, record.depth);
     if (const auto change = trace::parse(record.raft); change.has("commit"))
       commits[record.replica].push_back(change["commit"].number());
   }

@@ -12,7 +12,7 @@ namespace {
 trace::trace_record make_record(std::uint64_t id, std::int64_t at, std::uint64_t cause = 0) {
   trace::trace_record record;
   record.kind = trace::event_kind::network;
-  record.event = "network";
+  record.event = record.keep("network");
   record.id = id;
   record.sent = record.begin = record.end = at;
   record.cause = cause;

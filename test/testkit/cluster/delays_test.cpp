@@ -50,10 +50,10 @@ void check_cause(
     }
     std::ifstream file(directory / "trace");
     const trace::timeline run({trace::read(std::string(std::istreambuf_iterator<char>(file), {}))});
-    const auto all = trace::answered_requests(run);
-    const auto request = std::ranges::find(all, mid, &trace::answered_request::mid);
-    REQUIRE(request != all.end());
-    CHECK(std::abs(request->ended_at() - request->began_at() - took.count()) < 1'000);
+    const trace::request_list all(run);
+    const auto* const request = all.find("", mid);
+    REQUIRE((request && request->has_latency()));
+    CHECK(std::abs(request->latency() - took.count()) < 1'000);
     const auto longest = trace::delay_finder(run).explain(*request).at(0);
     CHECK_MESSAGE(longest.stage == stage, longest.text);
     CHECK_MESSAGE(longest.text.find(expected) != std::string::npos, longest.text, " lacks ", expected);

@@ -1,4 +1,5 @@
 #include "actors/trace/recorder.hpp"
+#include "testkit/check/trace/requests.hpp"
 #include "testkit/trace/reader.hpp"
 
 #include <algorithm>
@@ -71,8 +72,10 @@ struct client_records {
   }
   std::string retries() const {
     std::string found;
-    for (const auto& [first, next] : trace::retried_requests(trace::timeline({trace::read(text)})))
-      found += fmt::format("{}{}{}", found.empty() ? "" : " ", first, next);
+    const trace::timeline run({trace::read(text)});
+    for (const trace::request_list requests(run); const auto& request : requests.all())
+      for (auto mids = request.mids(); mids.size() > 1; mids.erase(mids.begin()))
+        found += fmt::format("{}{}{}", found.empty() ? "" : " ", mids[0], mids[1]);
     return found;
   }
 
@@ -139,6 +142,43 @@ TEST_CASE("reader: rejects excessive nesting and invalid UTF-8") {
   CHECK_MESSAGE(error.starts_with("line 2 is not JSON: Invalid encoding in string"), error);
 }
 
+TEST_CASE("reader: a file of many blocks keeps its order, and ends at its first corrupt line") {
+  constexpr int count = 30'000;
+  std::vector<std::string> lines;
+  for (int id = 1; id <= count; ++id) // one line is longer than a block
+    lines.push_back(message(id, id - 1, "0000", "raft", "raft", "flush", id,
+                            fmt::format(R"({{"n":"{:0{}}"}})", id, id == 9'000 ? 3'000'000 : 1)));
+  for (const int bad : {0, 1, 8'999, 9'001, count}) {
+    CAPTURE(bad);
+    auto text = header_line();
+    for (int id = 1; id <= count; ++id)
+      text += bad != 0 && (id == bad || id == count) ? "{\n" : lines[static_cast<std::size_t>(id - 1)];
+    const auto file = trace::read(text + end_line);
+    CHECK(file.complete == (bad == 0));
+    CHECK(file.parse_error.starts_with(bad == 0 ? "" : fmt::format("line {} is not JSON", bad + 1)));
+    REQUIRE(std::ssize(file.records) == (bad == 0 ? count + 1 : bad - 1));
+    CHECK(std::ranges::all_of(file.records, [](const trace::trace_record& record) {
+      return record.event == "end" ||
+             (record.line == record.id + 1 && trace::parse(record.content)["n"].number() == record.id);
+    }));
+  }
+}
+
+TEST_CASE("reader: a line that a script has rewritten has the same record") {
+  const auto record = trace::read_line(
+      R"({"end": 3, "later": {"type": [1]}, "content": {"a":	["\u0041\/", -1, null]}, "type": "t", "raft": 5, )"
+      R"("decisions": [{"because": "shorter_log", "later": {"act": 1}, "act": "refuses_vote", "index": 4}, )"
+      R"({"act": "unknown"}], "begin": 2, "sent": -1, "event": "message", "type": "repeated"})");
+  CHECK(record.content == R"({"a":["A/",-1,null]})");
+  CHECK((record.type == "t" && record.raft == "5" && record.sent == -1 && record.end == 3));
+  REQUIRE(record.decisions.size() == 1);
+  CHECK(record.decisions[0].why.index.value == 4);
+  for (const std::string decisions : {"1", "{}", "[1]", "[[]]", R"([{},"x"])", R"({"a":{"act":1}})"})
+    CHECK_THROWS_WITH(
+        trace::read_line(R"({"event":"message","sent":1,"begin":1,"end":1,"decisions":)" + decisions + "}"),
+        "decisions must be a list of objects");
+}
+
 TEST_CASE("reader: rejects timestamps whose differences could overflow") {
   for (const std::string at : {"9223372036854775807", "-9223372036854775808"}) {
     const auto recording = trace::read(
@@ -186,7 +226,8 @@ TEST_CASE("reader: a process that starts later begins a new run, unless it has f
     std::vector files(2,
                       trace::read(header_line("0000") + message(1, 0, "0000", "raft", "raft", "start", 5)));
     files[1].start_time = files[0].end_time() + 1;
-    files[1].records[0].raft = fmt::format(R"({{"role":"follower","last_index":{}}})", last_index);
+    auto& start = files[1].records[0];
+    start.raft = start.keep(fmt::format(R"({{"role":"follower","last_index":{}}})", last_index));
     CHECK(trace::group_into_runs(std::move(files)).size() == (last_index == 0 ? 2 : 1));
   }
 }

@@ -1,24 +1,18 @@
 #include "testkit/check/trace/client_history.hpp"
 
 #include "actors/state/key_value_store.hpp"
+#include "actors/trace/content.hpp"
 #include "protocol/request_entry.hpp"
 #include "testkit/check/history/from_command.hpp"
 
 #include <algorithm>
+#include <unordered_map>
 
 namespace troupe::trace {
 
 namespace {
 
 using history::operation_kind;
-
-/// Recognizes the truncation suffix of actors/trace/content.hpp.
-bool is_truncated(const std::string& text) { return text.ends_with(')') && text.find("...(") != text.npos; }
-
-bool has_truncated_text(const value& node) {
-  return is_truncated(node.text) || std::ranges::any_of(node.items, has_truncated_text) ||
-         std::ranges::any_of(node.members, has_truncated_text, &member::val);
-}
 
 /// A server spells a compare-and-swap `SET key value IFEQ expected GET`.
 command from_redis(const command& cmd) {
@@ -39,53 +33,98 @@ bool is_custom(const command& cmd) {
 
 log_replay server_replay = nullptr;
 
-std::string request_key(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
-
-/// Whether a node's request is about its cluster, and not for the state machine.
-bool is_admin(const value& request) { return request.has("admin"); }
-
-} // namespace
-
-void history_collector::add(const trace_record& record) {
-  start_time_ = std::min(start_time_.value_or(record.sent), record.sent);
-  has_custom_state_ = has_custom_state_ || record.event == "state_machine";
-  if (record.kind != event_kind::message)
-    return attempts_.add(record);
-  if (record.type == "submitted")
-    for (const auto content = parse(record.content); const auto& request : content["list"].items)
-      if (!is_admin(request))
-        add_request(request, record.sent);
-  for (const auto& request : requests_in(record))
-    if (!is_admin(request))
-      add_request(request, record.sent);
-  for (const auto& reply : replies_in(record))
-    on_reply(record, reply);
-  if (record.type == "committed" && record.to == "router")
-    on_commit(parse(record.content)["entries"]);
-  else if (record.type == "install_snapshot" && record.to == "router")
-    on_snapshot(parse(record.content)["snapshot"]);
+command decode_command(const std::vector<std::string>& words) {
+  std::vector<std::string> bytes;
+  std::ranges::transform(words, std::back_inserter(bytes), [](const auto& word) { return bytes_of(word); });
+  return command(std::vector<std::string_view>(bytes.begin(), bytes.end()));
 }
 
-client_history history_collector::finish() {
-  client_history result;
-  if (observations_.empty() && !attempts_.attempts().empty()) {
-    for (const auto& attempt : attempts_.attempts())
-      result.operations.push_back(attempt.operation);
-    return result;
+/// Combines the requests with the committed log. Each MID is an operation of its own.
+class history_collector {
+ public:
+  history_collector(const timeline& run, const request_list& requests);
+  client_history finish() &&;
+
+ private:
+  struct node_session {
+    std::string id = "0";
+    std::uint64_t executed = 0; ///< the number of its last write
+  };
+  struct observed_request {
+    replay::observation observation;
+    const request* asked = nullptr; ///< null if only the log has it
+    bool is_in_other_database = false;
+    bool is_in_writes = false;
+  };
+
+  void add_received(const request& asked, const attempt& made);
+  std::size_t add_logged(const value& logged);
+  void add_reply(replay::observation& op, const request& asked);
+  void on_entry(const value& item);
+  void on_session_entry(const value& opening);
+  void on_configuration(const value& members);
+  bool takes_its_turn(const value& write);
+
+  const request_list& requests_;
+  client_history result_;
+  std::vector<observed_request> observed_;
+  std::unordered_map<std::string, std::size_t> positions_;      ///< by client and MID
+  std::vector<std::size_t> writes_;                             ///< positions, in log order
+  std::unordered_map<std::string, node_session> node_sessions_; ///< by node
+  std::uint64_t committed_ = 0;
+  std::int64_t start_time_ = INT64_MAX; ///< the earliest time so far; a lower bound for call times
+  bool any_truncated_ = false;
+};
+
+history_collector::history_collector(const timeline& run, const request_list& requests)
+    : requests_(requests) {
+  std::vector<std::pair<const request*, const attempt*>> receipts;
+  for (const auto& asked : requests.all())
+    for (const auto& made : asked.attempts)
+      if (made.receipt && !asked.is_admin)
+        receipts.emplace_back(&asked, &made);
+  std::ranges::stable_sort(receipts, {}, [](const auto& item) { return item.second->receipt; });
+  observed_.reserve(receipts.size());
+  auto next = receipts.begin();
+  for (const auto& record : run.records()) {
+    start_time_ = std::min(start_time_, record.sent);
+    result_.has_custom_state = result_.has_custom_state || record.event == "state_machine";
+    for (; next != receipts.end() && next->second->receipt == &record; ++next)
+      add_received(*next->first, *next->second);
+    const auto last = last_index_in(record);
+    if (last > committed_ && record.type == "install_snapshot") {
+      result_.has_log_gaps = true;
+      committed_ = last;
+    } else if (last > committed_) {
+      for (const auto content = parse(record.content); const auto& item : content["entries"].items)
+        on_entry(item);
+    }
   }
-  result.has_log_gaps = has_log_gaps_;
-  result.has_other_commands = result.has_custom_state = has_custom_state_;
-  result.log = std::move(log_);
-  std::vector<std::size_t> position(observations_.size(),
-                                    observations_.size()); // observation index -> operation index
+}
+
+client_history history_collector::finish() && {
+  if (observed_.empty())
+    if (const client_attempts foreign(requests_); !foreign.attempts().empty()) {
+      client_history result;
+      for (const auto& made : foreign.attempts())
+        result.operations.push_back(made.operation);
+      return result;
+    }
+  result_.has_other_commands = result_.has_custom_state;
   history::unmodelled_keys unmodelled;
-  for (const auto& observation : observations_)
-    unmodelled.add(observation.command);
-  for (std::size_t i = 0; i < observations_.size(); ++i) {
-    const auto& observation = observations_[i];
+  for (auto& item : observed_) {
+    unmodelled.add(item.observation.command);
+    if (item.asked)
+      add_reply(item.observation, *item.asked);
+  }
+  std::vector<std::size_t> operation_of(observed_.size(), SIZE_MAX);
+  result_.operations.reserve(observed_.size());
+  result_.observations.reserve(observed_.size());
+  for (std::size_t i = 0; i < observed_.size(); ++i) {
+    const auto& observation = result_.observations.emplace_back(std::move(observed_[i].observation));
     auto op = history::from_command(observation.command);
-    if (!op || in_other_database_.contains(i) || unmodelled.contains(op->key)) {
-      result.has_other_commands = true;
+    if (!op || observed_[i].is_in_other_database || unmodelled.contains(op->key)) {
+      result_.has_other_commands = true;
       continue;
     }
     op->client = observation.id.client;
@@ -93,85 +132,92 @@ client_history history_collector::finish() {
     op->call_time = observation.call_time;
     if (observation.return_time != replay::observation::never_returned)
       history::record_reply(*op, observation.return_time, observation.reply);
-    position[i] = result.operations.size();
-    result.operations.push_back(std::move(*op));
+    operation_of[i] = result_.operations.size();
+    result_.operations.push_back(std::move(*op));
   }
   for (const auto i : writes_)
-    if (position[i] < observations_.size())
-      result.writes_in_log.push_back(position[i]);
-  const bool any_append = std::any_of(result.operations.begin(), result.operations.end(),
-                                      [](const auto& op) { return op.kind == operation_kind::append; });
-  result.is_truncated = any_truncated_ && (any_append || result.has_other_commands);
-  result.observations = std::move(observations_);
-  return result;
+    if (operation_of[i] != SIZE_MAX)
+      result_.writes_in_log.push_back(operation_of[i]);
+  const bool any_append =
+      std::ranges::count(result_.operations, operation_kind::append, &history::operation::kind) > 0;
+  result_.is_truncated = any_truncated_ && (any_append || result_.has_other_commands);
+  return std::move(result_);
 }
 
-/// Returns the observation's index. A retry gets the index of the original request.
-std::size_t history_collector::add_request(const value& request, std::int64_t call_time) {
-  const auto& id = request["id"];
-  const auto [position, is_new] = positions_.try_emplace(request_key(id), observations_.size());
-  if (!is_new)
-    return position->second;
-  any_truncated_ = any_truncated_ || has_truncated_text(request);
-  auto& op = observations_.emplace_back();
-  op.id = {id["client"].text, id["MID"].text};
-  op.command = read_command(request["command"]);
-  if (request.has("write") || request.has("operation"))
-    op.command = from_redis(op.command);
-  const auto& details = request.has("write") ? request["write"] : request;
-  if (details["database"].number() != 0)
-    in_other_database_.insert(position->second);
-  op.call_time = call_time;
-  return position->second;
-}
-
-void history_collector::on_reply(const trace_record& record, const value& reply) {
-  const auto found = positions_.find(request_key(reply["id"]));
-  if (reply["type"].text != "client_ok" || found == positions_.end())
+/// Of several receipts of a MID, the first counts.
+void history_collector::add_received(const request& asked, const attempt& made) {
+  if (!positions_.try_emplace(asked.client + ' ' + made.mid, observed_.size()).second)
     return;
-  auto& op = observations_[found->second];
-  if (op.return_time != replay::observation::never_returned)
-    return; // duplicate reply
-  op.return_time = std::max(record.begin, op.call_time);
-  // A server's reply is truncated with its framing, and so differs from the same value in a request.
-  if (reply.has("result") && !is_truncated(reply["bytes"].text))
-    op.reply = reply["result"].bytes();
-  any_truncated_ = any_truncated_ || has_truncated_text(reply);
+  any_truncated_ = any_truncated_ || asked.is_truncated;
+  auto& op = observed_.emplace_back(observed_request{{}, &asked, asked.is_in_other_database}).observation;
+  op.id = {asked.client, made.mid};
+  op.command = asked.is_of_server ? from_redis(decode_command(asked.command)) : decode_command(asked.command);
+  op.call_time = made.receipt->sent;
 }
 
 /// A committed entry may have no request record, if the process was killed or restarted on existing data. Its
 /// call time is then unknown, so the start of the trace is used.
-void history_collector::on_commit(const value& entries) {
-  for (const auto& item : entries.items) {
-    const auto index = item["index"].number();
-    if (index <= committed_)
+std::size_t history_collector::add_logged(const value& logged) {
+  const auto &client = logged["id"]["client"].text, &mid = logged["id"]["MID"].text;
+  const auto [position, is_new] = positions_.try_emplace(client + ' ' + mid, observed_.size());
+  if (!is_new)
+    return position->second;
+  any_truncated_ = any_truncated_ || has_truncated_text(logged);
+  auto& op = observed_
+                 .emplace_back(observed_request{
+                     {}, requests_.find(client, mid), logged["write"]["database"].number() != 0})
+                 .observation;
+  op.id = {client, mid};
+  op.command =
+      logged.has("write") ? from_redis(read_command(logged["command"])) : read_command(logged["command"]);
+  op.call_time = start_time_;
+  return position->second;
+}
+
+/// Takes the first `ok` that a replica has sent, even if it was lost. One from before the call belongs to a
+/// receipt that the trace lacks.
+void history_collector::add_reply(replay::observation& op, const request& asked) {
+  const attempt* first = nullptr;
+  for (const auto& made : asked.attempts)
+    if (made.reply && made.answer == answer::ok && made.mid == op.id.mid &&
+        made.reply->begin >= op.call_time && (!first || made.reply->begin < first->reply->begin))
+      first = &made;
+  if (!first)
+    return;
+  op.return_time = first->reply->begin;
+  if (first->has_result)
+    op.reply = bytes_of(first->text);
+  any_truncated_ = any_truncated_ || first->is_truncated;
+}
+
+void history_collector::on_entry(const value& item) {
+  const auto index = item["index"].number();
+  if (index <= committed_)
+    return;
+  result_.has_log_gaps = result_.has_log_gaps || index != committed_ + 1;
+  committed_ = index;
+  const auto entry =
+      std::make_shared<raft::entry>(raft::entry{{item["term"].number()}, {index}, raft::no_op{}});
+  entry->time = {static_cast<std::int64_t>(item["time"].number())};
+  result_.log.push_back(entry);
+  const auto& payload = item["payload"];
+  if (payload.has("replaces") && payload.has("node"))
+    on_session_entry(payload);
+  else if (payload.has("voters"))
+    on_configuration(payload);
+  for (const auto& logged : logged_requests(payload)) {
+    const bool is_executed = !logged.has("sequence") || result_.has_log_gaps || takes_its_turn(logged);
+    if (logged.has("admin"))
       continue;
-    has_log_gaps_ = has_log_gaps_ || index != committed_ + 1;
-    committed_ = index;
-    const auto entry =
-        std::make_shared<raft::entry>(raft::entry{{item["term"].number()}, {index}, raft::no_op{}});
-    entry->time = {static_cast<std::int64_t>(item["time"].number())};
-    log_.push_back(entry);
-    if (const auto& payload = item["payload"]; payload.has("replaces") && payload.has("node"))
-      on_session_entry(payload);
-    else if (payload.has("voters"))
-      on_configuration(payload);
-    for (const auto& request : logged_requests(item["payload"])) {
-      const bool is_executed = !request.has("sequence") || has_log_gaps_ || takes_its_turn(request);
-      if (is_admin(request))
-        continue;
-      const auto position = add_request(request, *start_time_);
-      if (!is_executed)
-        continue;
-      // A script's effects are not in its request.
-      any_truncated_ = any_truncated_ || has_truncated_text(request);
-      // Only a server has batches, and its replay reads the entries from the trace again.
-      entry->payload = encode_request({observations_[position].id, read_command(request["command"])});
-      in_writes_.resize(observations_.size());
-      if (!in_writes_[position])
-        writes_.push_back(position);
-      in_writes_[position] = true;
-    }
+    const auto position = add_logged(logged);
+    if (!is_executed)
+      continue;
+    // A script's effects are not in its request.
+    any_truncated_ = any_truncated_ || has_truncated_text(logged);
+    // Only a server has batches, and its replay reads the entries from the trace again.
+    entry->payload = encode_request({observed_[position].observation.id, read_command(logged["command"])});
+    if (!std::exchange(observed_[position].is_in_writes, true))
+      writes_.push_back(position);
   }
 }
 
@@ -202,11 +248,7 @@ bool history_collector::takes_its_turn(const value& write) {
   return true;
 }
 
-void history_collector::on_snapshot(const value& snapshot) {
-  const auto last = snapshot["last_index"].number();
-  has_log_gaps_ = has_log_gaps_ || last > committed_;
-  committed_ = std::max(committed_, last);
-}
+} // namespace
 
 void register_server_replay(log_replay replay) { server_replay = replay; }
 
@@ -228,19 +270,21 @@ replay_result replay_log(const timeline& timeline, const client_history& observe
   return {.mismatches = replay::texts_of(replay::check(observed.observations, observed.log, replica))};
 }
 
-client_history history_of(const timeline& timeline) {
-  history_collector collector;
-  for (const auto& record : timeline.records())
-    collector.add(record);
-  return collector.finish();
+client_history history_of(const timeline& timeline, const request_list& requests) {
+  return history_collector(timeline, requests).finish();
 }
+
+client_history history_of(const timeline& timeline) { return history_of(timeline, request_list(timeline)); }
 
 const recording* find_mid_run_start(const timeline& timeline) {
   std::vector<bool> seen(timeline.files().size());
-  for (const auto& record : timeline.records()) {
+  for (auto unseen = seen.size(); const auto& record : timeline.records()) {
+    if (unseen == 0)
+      break;
     if (seen[record.file])
       continue;
     seen[record.file] = true;
+    --unseen;
     if (record.line != 2 || record.event == "begin" ||
         (record.event != "start" && record.event != "fault" && record.lamport > 2))
       return &timeline.files()[record.file];

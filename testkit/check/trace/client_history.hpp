@@ -6,10 +6,7 @@
 #include "testkit/check/trace/client_attempts.hpp"
 #include "testkit/trace/reader.hpp"
 
-#include <optional>
-#include <set>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 namespace troupe::trace {
@@ -34,6 +31,7 @@ struct client_history {
   std::vector<replay::observation> observations; ///< all commands
   std::vector<raft::entry_ptr> log;              ///< committed entries
 };
+client_history history_of(const timeline& timeline, const request_list& requests);
 client_history history_of(const timeline& timeline);
 
 struct replay_result {
@@ -53,40 +51,5 @@ bool lacks_server_replay(const timeline& timeline);
 
 /// Returns a file that starts mid-run, and whose initial state is therefore unknown, or nullptr.
 const recording* find_mid_run_start(const timeline& timeline);
-
-/// The incremental form of history_of.
-class history_collector {
- public:
-  void add(const trace_record& record);
-  client_history finish();
-
- private:
-  std::size_t add_request(const value& request, std::int64_t call_time);
-  void on_reply(const trace_record& record, const value& reply);
-  void on_commit(const value& entries);
-  void on_session_entry(const value& opening);
-  void on_configuration(const value& members);
-  bool takes_its_turn(const value& write);
-  void on_snapshot(const value& snapshot);
-
-  struct node_session {
-    std::string id = "0";
-    std::uint64_t executed = 0; ///< the number of its last write
-  };
-
-  attempt_collector attempts_;
-  std::vector<replay::observation> observations_;
-  std::unordered_map<std::string, std::size_t> positions_; ///< by client and MID
-  std::set<std::size_t> in_other_database_;                ///< a server's observations outside database 0
-  std::vector<raft::entry_ptr> log_;
-  std::vector<std::size_t> writes_; ///< indexes of committed operations, in log order
-  std::vector<bool> in_writes_;     ///< whether an operation is in `writes_`
-  std::unordered_map<std::string, node_session> node_sessions_; ///< by node
-  std::uint64_t committed_ = 0;
-  std::optional<std::int64_t> start_time_; ///< earliest timestamp; a lower bound for call times
-  bool has_log_gaps_ = false;
-  bool has_custom_state_ = false;
-  bool any_truncated_ = false;
-};
 
 } // namespace troupe::trace

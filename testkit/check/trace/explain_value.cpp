@@ -51,7 +51,7 @@ class value_explainer : private value_evidence {
       role = fmt::format("in term {}", *latest->term);
     if (!is_client_id(origin.to))
       role += fmt::format("{}through {}", role.empty() ? "" : ", ", origin.to);
-    return role.empty() ? origin.from : fmt::format("{} ({})", origin.from, role);
+    return role.empty() ? origin.from.str() : fmt::format("{} ({})", origin.from, role);
   }
 
   /// `C001's put of "x"`, in the words of the protocol.

@@ -146,7 +146,7 @@ std::optional<fact> notable_output(const observed_run& run, const std::string& r
   const auto count = line ? repeats_of(*line) : 0;
   if (!exception && (count < min_repeats || 2 * count < lines[line->replica]))
     return std::nullopt;
-  const auto text = abbreviated(printable(line->text, line->text.npos), max_quoted_bytes);
+  const auto text = abbreviated(printable(line->text, std::string::npos), max_quoted_bytes);
   return fact{fmt::format("At {}, {} printed{}: {}", time_phrase(run, line->begin), line->replica,
                           count > 1 ? fmt::format(" the last of {} or more lines like this", count) : "",
                           text),
@@ -159,7 +159,7 @@ std::vector<fact> explain_failure(const timeline& timeline) {
   if (violation == records.end() || std::ranges::none_of(records, has_body))
     return {};
   const observed_run run(timeline);
-  const auto kind = violation->text.substr(0, violation->text.find(':'));
+  const auto kind = violation->text.view().substr(0, violation->text.view().find(':'));
   if (kind == "wrong value" || kind == "not linearizable")
     return explain_wrong_value(run, *violation);
   if (kind == "broken rule") // it has its own evidence

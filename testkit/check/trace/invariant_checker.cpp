@@ -13,9 +13,11 @@ constexpr std::string_view no_replica_text = "FFFF";
 /// An entry as a replica stored or applied it.
 struct seen_entry {
   std::uint64_t term = 0;
-  std::string payload;
+  std::string payload; ///< as JSON
   const trace_record* source = nullptr;
 };
+
+std::string print_payload(const std::string& json) { return parse(json).print(); }
 
 /// The fields that are compared before and after a state change.
 struct role_snapshot {
@@ -69,9 +71,9 @@ class invariant_checker {
     if (!record.raft.empty())
       on_state_change(record, parse(record.raft));
     if (record.type == "write" && record.to == "log_store")
-      on_write(record, parse(record.content)["update"]);
+      on_write(record, parse_without_payloads(record.content)["update"]);
     if (record.type == "committed" && record.to == "router")
-      on_commit(record, parse(record.content)["entries"]);
+      on_commit(record, parse_without_payloads(record.content)["entries"]);
     if (record.type == "install_snapshot" && record.to == "router")
       states_[record.replica].applied = parse(record.content)["snapshot"]["last_index"].number();
   }
@@ -191,7 +193,9 @@ class invariant_checker {
       check_log_matching(record, state, item, index, term);
       state.log.erase(state.log.lower_bound(index), state.log.end());
       state.log[index] = term;
-      if (item["payload"]["type"].text == "no_op" && state.role == "leader" && state.term == term)
+      if (state.role == "leader" && state.term == term &&
+          item["payload"].text.find("no_op") != std::string::npos &&
+          parse(item["payload"].text)["type"].text == "no_op")
         check_leader_completeness(record, state);
     }
   }
@@ -200,11 +204,14 @@ class invariant_checker {
   void check_log_matching(const trace_record& record, const replica_state& state, const value& item,
                           std::uint64_t index, std::uint64_t term) {
     const auto before = state.log.find(index - 1);
-    const auto payload = item["payload"].print();
-    const auto [first, is_new] = entries_.try_emplace({index, term}, seen_entry{0, payload, &record});
-    if (!is_new && first->second.payload != payload)
+    const auto& payload = item["payload"].text;
+    const auto [first, is_new] = entries_.try_emplace({index, term});
+    if (is_new)
+      first->second = {0, payload, &record};
+    else if (first->second.payload != payload)
       report(fmt::format("log matching: entry {} of term {} is {} at {} and {} at {}", index, term,
-                         first->second.payload, first->second.source->replica, payload, record.replica),
+                         print_payload(first->second.payload), first->second.source->replica,
+                         print_payload(payload), record.replica),
              {first->second.source, &record});
     if (before == state.log.end())
       return;
@@ -240,7 +247,7 @@ class invariant_checker {
     auto& state = states_[record.replica];
     for (const auto& item : entries.items) {
       const auto index = item["index"].number();
-      const seen_entry entry{item["term"].number(), item["payload"].print(), &record};
+      const seen_entry entry{item["term"].number(), item["payload"].text, &record};
       if (state.applied && index != *state.applied + 1)
         report(fmt::format("entries are applied once and in order: {} applies {} after {}", record.replica,
                            index, *state.applied),
@@ -249,8 +256,9 @@ class invariant_checker {
       const auto [first, is_new] = committed_.try_emplace(index, entry);
       if (!is_new && (first->second.term != entry.term || first->second.payload != entry.payload))
         report(fmt::format("state machine safety: entry {} is {} of term {} at {} and {} of term {} at {}",
-                           index, first->second.payload, first->second.term, first->second.source->replica,
-                           entry.payload, entry.term, record.replica),
+                           index, print_payload(first->second.payload), first->second.term,
+                           first->second.source->replica, print_payload(entry.payload), entry.term,
+                           record.replica),
                {first->second.source, &record});
       if (is_new) {
         commit_order_.push_back(index);

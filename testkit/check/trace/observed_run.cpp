@@ -17,7 +17,7 @@ namespace {
 constexpr std::int64_t max_leader_silence_ns = 1'000'000'000;
 
 bool type_contains(const trace_record& record, std::initializer_list<std::string_view> parts) {
-  auto type = record.type;
+  auto type = record.type.str();
   for (auto& ch : type)
     ch = static_cast<char>(std::tolower(static_cast<unsigned char>(ch)));
   return std::ranges::any_of(parts, [&](std::string_view part) { return type.find(part) != type.npos; });
@@ -92,16 +92,15 @@ bool replicates_plain_values(const std::vector<peer_traffic>& messages) {
     for (const auto& carried : message.carries)
       if (const auto& record = *message.record;
           record.type != "put" && record.type != "write" && record.type != "cas" &&
-          receivers.try_emplace({record.from, carried}, record.to).first->second != record.to)
+          receivers.try_emplace({record.from.view(), carried}, record.to).first->second != record.to)
         return true;
   return false;
 }
 
 } // namespace
 
-observed_run::observed_run(const trace::timeline& source) : timeline(source) {
+observed_run::observed_run(const trace::timeline& source) : timeline(source), clients(request_list(source)) {
   for (const auto& record : timeline.records()) {
-    clients.add(record);
     const auto& event = record.event;
     if (has_body(record) && !is_client_id(record.from) && !is_client_id(record.to))
       messages.push_back(read_traffic(record));

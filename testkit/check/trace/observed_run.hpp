@@ -54,7 +54,7 @@ struct observed_run {
 
   const trace::timeline& timeline;
   std::set<std::string> replicas;
-  attempt_collector clients;
+  client_attempts clients;
   std::vector<peer_traffic> messages;
   std::vector<leadership> leaderships;
   std::vector<const trace_record*> partitions; ///< the `fault` notes that begin or end one

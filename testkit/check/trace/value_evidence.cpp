@@ -211,7 +211,7 @@ std::set<std::string> value_evidence::partitioned_peers() const {
 }
 
 std::optional<std::pair<const leadership*, const leadership*>> value_evidence::rivals() const {
-  const auto* earliest = run.last_with_term(ack ? ack->from : answerer, (ack ? *ack : answer).begin);
+  const auto* earliest = run.last_with_term(ack ? ack->from.str() : answerer, (ack ? *ack : answer).begin);
   std::map<std::uint64_t, const leadership*> first_claims;
   for (const auto& claim : run.leaderships) {
     if (!earliest || claim.term < earliest->term || claim.first->begin > answer.begin)

@@ -76,9 +76,9 @@ export function faults(trace: Trace): Bookmark[] {
   return trace.faults.map((s) => ({ time: s.from, row: s.row, label: faultLabel(trace, s), range: around(trace, s.from, faultSpan(trace)) }));
 }
 
-/** The requests that got no reply. */
+/** The requests that are known to have got no reply. */
 export function unanswered(trace: Trace): Bookmark[] {
   return trace.operations.all
-    .filter((op) => op.outcome === Outcome.unanswered)
+    .filter((op) => op.outcome === Outcome.unanswered && !op.isReplyUntraced)
     .map((op) => ({ time: op.call, row: op.attempts[0]?.row ?? -1, label: `${op.kind} ${op.mids.at(-1)} from ${op.client}`, request: op, range: around(trace, op.call, faultSpan(trace)) }));
 }

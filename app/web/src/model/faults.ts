@@ -6,6 +6,8 @@ export type FaultKind = "partition" | "kill" | "pause" | "other";
 
 export interface Fault {
   kind: FaultKind;
+  /** Before `from` if it is known only that the fault began between the two. */
+  earliest: number;
   from: number;
   to: number;
   /** Indexes into `trace.replicas`. Empty means all replicas. */
@@ -37,11 +39,13 @@ export function findFaults(trace: Records): Fault[] {
   const hasConditions = trace.notes.some((n) => n.event === "fault" && conditionPattern.test(n.text));
   for (const { row, event, replica, text } of trace.notes) {
     const from = trace.begin[row];
-    const base = { from, to: trace.last, row };
+    const earliest = trace.row(row).sent;
+    const base = { earliest, from, to: trace.last, row };
     const replicas = replicasIn(text);
     // A replica that died by itself has two notes: the crash and the violation.
     const death = trace.isForeign && !["", "killed by the scenario"].includes(text) ? "died" : "killed";
-    if (event === "crash" && !active.has(`kill ${replica}`)) start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: death });
+    const wasKilled = event === "crash" || (event === "unknown" && earliest < from); // its peers have seen that
+    if (wasKilled && !active.has(`kill ${replica}`)) start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: death });
     if ((event === "exit" || event === "unknown") && from < trace.last - shutdownTime && !active.has(`kill ${replica}`))
       start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: event === "exit" ? "exited" : "is no longer traced" });
     if (event === "start") close(`kill ${replica}`, from);

@@ -16,6 +16,7 @@ export enum Step {
   failed,
 }
 
+/** A row in which a replica takes the request, or answers it. */
 export interface Attempt {
   row: number;
   step: Step;
@@ -24,9 +25,13 @@ export interface Attempt {
 
 export interface Operation {
   number: number;
+  /** Its id, or the name of the node at which the request was submitted. */
   client: string;
+  clientId: string;
   /** Message IDs in order; several if each retry has its own. */
   mids: string[];
+  /** How often the client has sent it. */
+  sendCount: number;
   /** The command name, such as SET. */
   kind: string;
   /** The first argument. */
@@ -45,12 +50,17 @@ export interface Operation {
   /** The log index, or 0 for reads and uncommitted writes. */
   index: number;
   outcome: Outcome;
+  /** It is `unanswered`, but the file that would have the reply is missing or cut off. */
+  isReplyUntraced: boolean;
   /** 2 for the non-linearizable operation, 1 for the rest of the counterexample, 0 otherwise. */
   highlight: number;
   attempts: Attempt[];
   /** Where most of its time has gone; the text is empty if that is not known. */
   longestDelay: { time: number; text: string };
 }
+
+/** So many attempts are a loop, of which the timeline draws only the ends. */
+export const minLoop = 10;
 
 /** Foreign replicas show no log, so their writes are known by name. */
 export const isWrite = (op: Operation) => op.index > 0 || ["SET", "put", "write", "cas"].includes(op.kind);
@@ -101,11 +111,14 @@ export class Operations {
     const [client, kind, key, value, expected, result] = ["client", "kind", "key", "value", "expected", "result"].map(int32);
     const [call, done, linearizationTime] = ["call", "done", "linearization_time"].map(float64);
     const [linearizationRow, index, outcome, highlight] = ["linearization_row", "index", "outcome", "highlight"].map(int32);
+    const [sendings, untraced] = ["sendings", "untraced"].map(int32);
     const [delay, delayText] = [float64("delay"), int32("delay_text")];
     this.all = Array.from(client, (_, i) => ({
       number: i,
-      client: trace.text(client[i]),
+      client: trace.nameOf(trace.text(client[i])),
+      clientId: trace.text(client[i]),
       mids: [],
+      sendCount: sendings[i],
       kind: trace.text(kind[i]),
       key: trace.text(key[i]),
       value: trace.text(value[i]),
@@ -117,6 +130,7 @@ export class Operations {
       linearizationRow: linearizationRow[i],
       index: index[i],
       outcome: outcome[i],
+      isReplyUntraced: untraced[i] === 1,
       highlight: highlight[i],
       attempts: [],
       longestDelay: { time: delay[i], text: trace.text(delayText[i]) },
@@ -136,7 +150,7 @@ export class Operations {
       this.byMid.set(mid, this.all[op]);
     });
     for (const op of this.all)
-      if (trace.isForeign && op.mids.length > 1) for (const { row } of op.attempts.splice(4, op.attempts.length - 8)) this.foldedRows.add(row);
+      if (trace.isForeign && op.mids.length >= minLoop) for (const { row } of op.attempts.splice(4, op.attempts.length - 8)) this.foldedRows.add(row);
     this.all.sort((a, b) => a.call - b.call);
     this.all.forEach((op, i) => (op.number = i));
     this.callTimes = Float64Array.from(this.all, (op) => op.call);

@@ -21,6 +21,6 @@ export function scriptFaults(trace: Records): Fault[] {
   return notes.flatMap(({ row, text }, i) => {
     const replicas = cutOffBy(trace, text);
     const to = i + 1 < notes.length ? trace.begin[notes[i + 1].row] : trace.last;
-    return endings.test(text) ? [] : [{ kind: replicas.length > 0 ? "partition" : "other", from: trace.begin[row], to, replicas, label: text, row }];
+    return endings.test(text) ? [] : [{ kind: replicas.length > 0 ? "partition" : "other", earliest: trace.begin[row], from: trace.begin[row], to, replicas, label: text, row }];
   });
 }

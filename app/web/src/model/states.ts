@@ -126,8 +126,9 @@ export class States {
     for (const n of this.trace.notes) {
       if (n.replica !== replica) continue;
       if (n.event === "start" || n.event === "resume") processStates.push({ row: n.row, down: false, paused: false });
-      if (n.event === "crash" || n.event === "exit") processStates.push({ row: n.row, down: true, paused: false });
-      if (n.event === "unknown") processStates.push({ row: n.row, down: false, paused: false, isUntraced: true });
+      const wasKilled = n.event === "unknown" && this.trace.row(n.row).sent < this.trace.begin[n.row]; // its peers have seen that
+      if (n.event === "crash" || n.event === "exit" || wasKilled) processStates.push({ row: n.row, down: true, paused: false });
+      else if (n.event === "unknown") processStates.push({ row: n.row, down: false, paused: false, isUntraced: true });
       if (n.event === "pause") processStates.push({ row: n.row, down: false, paused: true });
     }
     return processStates;

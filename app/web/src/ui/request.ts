@@ -1,6 +1,6 @@
 // The part of the details panel that describes a client's request.
 
-import { Outcome, Step, type Operation } from "../model/operations";
+import { minLoop, Outcome, Step, type Operation } from "../model/operations";
 import { latencyOf } from "../model/requests";
 import type { Trace } from "../model/trace";
 import { abbreviate, formatDuration, formatTime } from "../format";
@@ -15,16 +15,15 @@ export function describeRequest(trace: Trace, op: Operation | undefined): HTMLEl
   const fields: [string, string][] = [["command", `${op.kind} ${op.key}`], ["client", op.client]];
   if (op.value) fields.push(["value", op.value]);
   if (op.expected) fields.push(["expected", op.expected]);
-  fields.push(["reply", [outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ") || "ok, no value"]);
+  fields.push(["reply", [op.isReplyUntraced ? "not in the trace, which is incomplete" : outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ") || "ok, no value"]);
   const mids = op.mids.length > 3 ? [op.mids[0], "…", op.mids.at(-1)] : op.mids;
   fields.push([mids.length > 1 ? "MIDs" : "MID", mids.join(", ")]);
   if (op.outcome !== Outcome.unanswered) fields.push(["latency", formatDuration(latencyOf(op))]);
   if (op.longestDelay.text) fields.push(["longest part", `${formatDuration(op.longestDelay.time)}: ${op.longestDelay.text}`]);
   if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
   const redirects = op.attempts.filter((a) => a.step === Step.redirected).length;
-  const requests = op.attempts.filter((a) => a.step === Step.requested).length;
-  if (trace.isForeign && op.mids.length > 1) fields.push(["attempts", `${op.mids.length}; only the first and the last two are drawn`]);
-  else if (op.mids.length > 1 || requests > 1) fields.push(["attempts", `${Math.max(op.mids.length, requests)}, ${redirects} redirected`]);
+  if (trace.isForeign && op.mids.length >= minLoop) fields.push(["attempts", `${op.sendCount}; only the first and the last two are drawn`]);
+  else if (op.sendCount > 1) fields.push(["attempts", `${op.sendCount}, ${redirects} redirected`]);
   const title = op.highlight === 2 ? `Operation: ${trace.isForeign ? "wrong reply" : "not linearizable"}` : op.highlight === 1 ? "Operation: part of the counterexample" : "Operation";
   return [element("h3", op.highlight > 0 ? "error" : "", title), definitionList(fields)];
 }
@@ -33,7 +32,7 @@ export function describeRequest(trace: Trace, op: Operation | undefined): HTMLEl
 export function requestList(title: string, requests: Operation[], chosen: Operation | undefined, choose: (op: Operation) => void): HTMLElement[] {
   const first = Math.max(0, Math.min(requests.length - maxListed, requests.indexOf(chosen!) - maxListed / 2));
   const list = linkList(requests.slice(first, first + maxListed).map((op) => ({
-    when: op.outcome === Outcome.unanswered ? "no reply" : formatDuration(latencyOf(op)),
+    when: op.isReplyUntraced ? "not traced" : op.outcome === Outcome.unanswered ? "no reply" : formatDuration(latencyOf(op)),
     text: `${op.client}: ${op.kind} ${abbreviate(op.key, 16)}`,
     isCurrent: op === chosen,
     follow: () => choose(op),
