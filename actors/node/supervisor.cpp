@@ -34,6 +34,7 @@ supervisor::behavior_type supervisor::make_behavior() {
       [this](const role_changed& change) { on_role_changed(change.soft_state); },
       [this](connections_changed& change) {
         node_.connections = std::move(change.table);
+        note_lost_peers();
         publish_conditions();
         publish_status();
       },
@@ -86,6 +87,7 @@ void supervisor::on_message(replica_id from, const supervisor_message& message) 
   const overloaded handlers{
       [&](const member_report& report) {
         node_.health.reports[from] = report;
+        lost_peers_.erase(from);
         health_.on_report(from, report, std::ranges::count(log_.voters, from) > 0, now());
         propose_upgrades();
       },
@@ -264,10 +266,16 @@ member_report supervisor::with_upgrade_state(member_report report) const {
   return report;
 }
 
+void supervisor::note_lost_peers() {
+  for (const auto& [id, report] : node_.health.reports)
+    if (const auto* const member = node_.members.find_any(id); member && !admission_.is_responsive(*member))
+      lost_peers_.insert(id);
+}
+
 member_reports supervisor::recent_reports() const {
   member_reports reports{{node_.self, with_upgrade_state({node_.health.applied, log_.stored})}};
   for (const auto& [id, report] : node_.health.reports)
-    if (const auto* const member = node_.members.find_any(id); !member || admission_.is_responsive(*member))
+    if (!lost_peers_.contains(id))
       reports.emplace(id, report);
   return reports;
 }

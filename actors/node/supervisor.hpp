@@ -50,6 +50,7 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   // ---- upgrades
   void on_replies(const replies_changed& change);
   member_report with_upgrade_state(member_report report) const;
+  void note_lost_peers();
   member_reports recent_reports() const;
   bool is_replay_compared() const;
   void propose_upgrades();
@@ -93,6 +94,7 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   transfer_requests transfers_;
   snapshot_requests snapshots_;
   upgrade_planner upgrades_;
+  std::set<replica_id> lost_peers_; ///< since their last reports. Another program may run there now
   std::optional<std::pair<replica_id, state_hash>> last_hash_; ///< sent again on a new connection
 };
 

@@ -1,4 +1,4 @@
-// Real nodes change their program. testkit/cluster/node_upgrade_test.cpp has the rarer cases.
+// Real nodes change their program. testkit/cluster/node_replies_test.cpp has the rarer cases.
 
 #include "test/node/job_queue.hpp"
 #include "test/node/node_fixture.hpp"

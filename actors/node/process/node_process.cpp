@@ -215,12 +215,12 @@ void node::process::release() {
   };
   run_actors();
   try {
-    if (const auto error = parts.storage ? parts.storage->stop() : ""; !error.empty())
+    if (const auto error = parts.storage ? parts.storage->stop() : ""; !error.empty()) {
       log(log_level::error, "storage failure: " + error);
-    else if (parts.storage)
-      parts.log->mark_clean_shutdown();
-    if (parts.runtime)
+    } else if (parts.storage) {
       parts.runtime->store_checkpoint();
+      parts.log->mark_clean_shutdown();
+    }
   } catch (const disk::disk_error& error) { // it loses no data
     log(log_level::warning, std::string("cannot record the clean shutdown: ") + error.what());
   }
