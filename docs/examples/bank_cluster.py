@@ -10,11 +10,14 @@
   NAME progress                    its term, whom it reaches, and how far each member has applied the log
   NAME transfer [NAME]             makes that member the leader, or any fit one
   NAME backup FILE                 writes a backup
+  NAME snapshot                    replaces its log with a snapshot
+  NAME versions                    the version of the cluster, and of each member
   NAME trace FILE                  saves its latest trace, for troupe-trace
   status                           what each node says about itself
   kill NAME, kill leader, kill all ends processes with SIGKILL
   start NAME, start all            starts them again on their directories
   restart NAME                     destroys a node, and starts it again
+  switch NAME PROGRAM              the same with another program: v1, v2 or mistake
   wipe NAME, wipe all              kills them, and deletes their directories
   restore NAME SOURCE              starts one on an empty directory, from a backup or an old node's directory
   quit
@@ -33,11 +36,13 @@ import time
 FIRST_PORT = int(os.environ.get("TROUPE_FIRST_PORT", 7101))
 ADDRESSES = {name: f"127.0.0.1:{FIRST_PORT + number}" for number, name in enumerate("abc")}
 READY = "ready, and the leader is "
+PROGRAMS = ("v1", "v2", "mistake")
 
 
 class Cluster:
     def __init__(self, program, directory):
         self.program, self.directory, self.processes = program, pathlib.Path(directory), {}
+        self.versions = dict.fromkeys(ADDRESSES, os.environ.get("BANK_PROGRAM", "v1"))
 
     def running(self):
         return [name for name in ADDRESSES if name in self.processes and self.processes[name].poll() is None]
@@ -57,12 +62,20 @@ class Cluster:
         """Whether the node reaches exactly these members. It takes a moment to notice a kill or a start."""
         return set(re.findall(r"(\w+) has applied", self.ask(name, "progress"))) == set(members)
 
+    def serving(self):
+        return [name for name in self.running() if not re.search("^stopped: |has been removed", self.ask(name, "status"))]
+
+    def knows_versions(self, members):
+        """Whether the nodes know each other's versions, and the cluster's has risen if it can."""
+        answers = {self.ask(name, "versions") for name in members}
+        numbers = [int(number) for number in re.findall(r"\d+", min(answers))]
+        return len(members) < len(ADDRESSES) or (len(answers) == 1 and len(numbers) > 1 and numbers[0] >= min(numbers[1:]))
+
     def leader(self):
         """Waits up to ten seconds until the running nodes agree on who runs, and who of those leads. Returns None otherwise."""
         deadline = time.monotonic() + 10
-        while 2 * len(self.running()) > len(ADDRESSES) and time.monotonic() < deadline:
-            members = [name for name in self.running() if "has been removed" not in self.ask(name, "status")]
-            for name in members:
+        while 2 * len(self.running()) > len(ADDRESSES) and (members := self.serving()) and time.monotonic() < deadline:
+            for name in members if self.knows_versions(members) else []:
                 if all(self.ask(other, "status") == READY + name and self.knows_who_runs(other, members) for other in members):
                     return name
             time.sleep(0.02)
@@ -70,6 +83,7 @@ class Cluster:
 
     def launch(self, name, **variables):
         members = ",".join(f"{name}={address}" for name, address in ADDRESSES.items())
+        variables["BANK_PROGRAM"] = self.versions[name]
         with open(self.log(name), "a") as log:
             self.processes[name] = subprocess.Popen([self.program, name, self.directory / name, members], env=os.environ | variables,
                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
@@ -79,9 +93,16 @@ class Cluster:
         return not has_failed
 
     def start(self, names):
-        for name in set(names) - set(self.running()):
-            self.launch(name)
+        started = [name for name in names if name not in self.running() and self.launch(name)]
         self.print_leader()
+        for name in started:
+            if (status := self.ask(name, "status")).startswith("stopped: "):
+                print(f"{name}: {status}")
+
+    def restart(self, name):
+        if name in self.running():
+            self.processes[name].communicate()
+        self.start([name])
 
     def restore(self, name, source):
         if self.running():
@@ -112,8 +133,10 @@ class Cluster:
             for name in names[words[0]]:
                 shutil.rmtree(self.directory / name, ignore_errors=True)
         elif verb == "restart" and len(words) == 1 and words[0] in self.running():
-            self.processes[words[0]].communicate()
-            self.start(words)
+            self.restart(words[0])
+        elif verb == "switch" and len(words) == 2 and words[0] in ADDRESSES and words[1] in PROGRAMS:
+            self.versions[words[0]] = words[1]
+            self.restart(words[0])
         elif verb == "restore" and len(words) == 2 and words[0] in ADDRESSES:
             self.restore(*words)
         elif verb == "status":

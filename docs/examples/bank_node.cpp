@@ -3,8 +3,9 @@
 //   bank_node NAME DIRECTORY a=127.0.0.1:7101,b=127.0.0.1:7102,c=127.0.0.1:7103 [CERTIFICATES]
 //
 // If the variable BANK_RESTORE names a backup, or the directory of an old node, it first restores that.
+// BANK_PROGRAM selects the bank: v1, which is the default, v2, or mistake.
 
-#include "bank.hpp"
+#include "bank_v2.hpp"
 
 #include <actors/node/node.hpp>
 
@@ -44,6 +45,21 @@ std::string describe_progress(const troupe::node& node) {
   return text;
 }
 
+std::string describe_versions(const troupe::node& node) {
+  const auto status = node.status();
+  auto text = "the cluster has version " + std::to_string(status.version);
+  for (const auto& [name, member] : status.members)
+    text += "; " + name + " runs " + std::to_string(member.version);
+  return text;
+}
+
+std::string describe_status(const troupe::node& node) {
+  const auto status = node.status();
+  if (status.phase == troupe::node_phase::stopped)
+    return "stopped: " + status.problem;
+  return status.problem.empty() ? "ready, and the leader is " + status.leader : status.problem;
+}
+
 std::string save_trace(troupe::node& node, const std::string& file) try {
   node.save_trace(file);
   return "saved " + file;
@@ -76,6 +92,8 @@ std::string execute(troupe::node& node, const std::string& line) {
     return list_members(node);
   if (verb == "progress")
     return describe_progress(node);
+  if (verb == "versions")
+    return describe_versions(node);
   if (verb == "compare")
     return compare_states(node);
   if (verb == "remove")
@@ -84,25 +102,38 @@ std::string execute(troupe::node& node, const std::string& line) {
     return describe(node.transfer_leadership(argument).get());
   if (verb == "backup")
     return describe(node.backup(argument).get());
+  if (verb == "snapshot")
+    return describe(node.snapshot().get());
   if (verb == "trace")
     return save_trace(node, argument);
-  if (verb == "status") {
-    const auto status = node.status();
-    return status.problem.empty() ? "ready, and the leader is " + status.leader : status.problem;
-  }
+  if (verb == "status")
+    return describe_status(node);
   return describe(
       node.submit(troupe::command(std::vector<std::string_view>(words.begin(), words.end()))).get());
 }
 
 void restore(const troupe::node_options& options, const std::filesystem::path& source) {
   const auto load = std::filesystem::is_directory(source) ? troupe::load_directory : troupe::load_backup;
-  troupe::restore(options, load(source, options.application, options.make_state));
+  auto loaded = load(source, options.application, options.make_state);
+  if (!loaded.problem.empty())
+    std::cerr << "warning: " << loaded.problem << '\n';
+  troupe::restore(options, std::move(loaded));
+}
+
+/// A real upgrade replaces the whole program. This one contains all versions, so that one file can show them.
+void select_program(troupe::node_options& options, const std::string& program) {
+  if (program == "v2" || program == "mistake") {
+    options.make_state = [since = program == "v2" ? 2U : 1U] { return std::make_unique<bank_v2>(since); };
+    options.version = 2;
+  } else if (program != "v1") {
+    throw std::invalid_argument("BANK_PROGRAM is not v1, v2 or mistake");
+  }
 }
 
 int main(int argc, char** argv) try {
   if (argc != 4 && argc != 5)
     throw std::invalid_argument("usage: bank_node NAME DIRECTORY NAME=HOST:PORT,... [CERTIFICATES]");
-  const troupe::node_options options{
+  troupe::node_options options{
       .application = "bank",
       .make_state = [] { return std::make_unique<bank>(); },
       .name = argv[1],
@@ -111,6 +142,8 @@ int main(int argc, char** argv) try {
       .peer_certs = argc == 5 ? argv[4] : "",
       .trace_buffer_bytes = 16 << 20,
       .on_log = [](std::string_view line) { std::cerr << std::string(line) + '\n'; }};
+  if (const char* const program = std::getenv("BANK_PROGRAM"))
+    select_program(options, program);
   if (const char* const source = std::getenv("BANK_RESTORE"))
     restore(options, source);
   troupe::node node(options);
