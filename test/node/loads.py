@@ -1,4 +1,4 @@
-"""Checks what three nodes do under more load than they can serve, with default options.
+"""Checks what three nodes do under more load than they can serve, with default options. Use an idle machine.
 
 The state has 30 MB, and each disk has the size that the documentation asks for. scripts/bench starts this in
 namespaces of its own.
@@ -21,19 +21,13 @@ CAPACITY = 1000 // APPLY_MS
 HOUR_MS = 3_600_000
 
 
-def expect(condition, report):
-    if not condition:
-        raise Failure(report)
-    return report
-
-
 def time_write(node):
     failures, seconds, _ = node.ask("run 1 1").split()
     return float(seconds) if failures == "0" else float("inf")
 
 
 class Loads:
-    """Each public method is one load. It returns a report."""
+    """Each public method is one load. It returns whether the targets were met, and a report."""
 
     def __init__(self, nodes, seconds):
         self._nodes, self._seconds = nodes, seconds
@@ -59,9 +53,9 @@ class Loads:
         afterwards = max(time_write(self._loaded), time_write(caller))
         wait_for(lambda: self._loaded.ask("pending").startswith("0"), "the last answers")
         ok, refused, unknown = map(int, self._loaded.ask("outcomes").split())
-        return expect(share >= 0.8 and unknown <= (ok + refused + unknown) / 100 and longest <= 2 and afterwards < 0.5,
-                      f"{share:.0%} of the capacity confirmed, {refused} refused, {unknown} unknown; a lone write "
-                      f"waited {longest:.2f} s at most, and {afterwards:.2f} s when the load had ended for 3 s")
+        return (share >= 0.8 and unknown <= (ok + refused + unknown) / 100 and longest <= 2 and afterwards < 0.5,
+                f"{share:.0%} of the capacity confirmed, {refused} refused, {unknown} unknown; a lone write "
+                f"waited {longest:.2f} s at most, and {afterwards:.2f} s when the load had ended for 3 s")
 
     def twice(self):
         self._slow_down()
@@ -82,17 +76,17 @@ class Loads:
     def hung_follower(self):
         self._slow_down()
         self._other.ask(f"trouble apply {HOUR_MS}")
-        report = self._offer(2, 200_000, self._leader)
+        is_met, report = self._offer(2, 200_000, self._leader)
         self._other.ask("trouble apply 0")
         began = time.monotonic()
         await_writes([self._other])
-        return f"{report}; the follower caught up in {time.monotonic() - began:.1f} s"
+        return is_met, f"{report}; the follower caught up in {time.monotonic() - began:.1f} s"
 
     def burst(self):
         self._loaded.ask("burst 100000 1")
         wait_for(lambda: self._loaded.ask("pending").startswith("0"), "the burst")
         failed = self._loaded.ask("pending").split()[1]
-        return expect(failed == "0", f"{failed} of 100,000 writes failed")
+        return failed == "0", f"{failed} of 100,000 writes failed"
 
 
 def run_load(program, work, name, seconds):
@@ -104,9 +98,12 @@ def run_load(program, work, name, seconds):
             shell(f"mount -o remount,size={DISK_MIB}m {node.name}", work)
             node.prefix = ["ip", "netns", "exec", node.name]
             node.start()
-        print(f"{name}: {getattr(Loads(nodes, seconds), name)()}", flush=True)
+        is_met, report = getattr(Loads(nodes, seconds), name)()
         wait_for(lambda: all(len(node.ask("status").split()) == 2 for node in nodes), "the statuses to clear")
-        expect((comparison := nodes[0].ask("compare")) == "agree", comparison)
+        if (comparison := nodes[0].ask("compare")) != "agree":
+            raise Failure(comparison)
+        print(f"{name}: {'' if is_met else 'MISSED: '}{report}", flush=True)
+        return is_met
     finally:
         for node in nodes:
             node.kill()
@@ -124,12 +121,12 @@ def main():
     work = pathlib.Path(tempfile.mkdtemp(prefix="troupe-node-loads-"))
     build_machines(work)
     try:
-        for name in options.names or loads:
-            run_load(options.program, work, name, options.seconds)
+        met = [run_load(options.program, work, name, options.seconds) for name in options.names or loads]
     except Failure as failure:
-        return f"FAILED: {name}: {failure}\nThe logs are in {work}"
+        return f"FAILED: {failure}\nThe logs are in {work}"
     shell("umount " + " ".join(HOSTS), work)
     shutil.rmtree(work)
+    return 0 if all(met) else f"{met.count(False)} of {len(met)} loads have missed their targets"
 
 
 if __name__ == "__main__":
