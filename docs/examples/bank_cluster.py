@@ -63,20 +63,24 @@ class Cluster:
         return set(re.findall(r"(\w+) has applied", self.ask(name, "progress"))) == set(members)
 
     def serving(self):
-        return [name for name in self.running() if not re.search("^stopped: |has been removed", self.ask(name, "status"))]
+        return [name for name in self.running()
+                if not re.search("^stopped: |has been removed", self.ask(name, "status"))]
 
     def knows_versions(self, members):
         """Whether the nodes know each other's versions, and the cluster's has risen if it can."""
         answers = {self.ask(name, "versions") for name in members}
         numbers = [int(number) for number in re.findall(r"\d+", min(answers))]
-        return len(members) < len(ADDRESSES) or (len(answers) == 1 and len(numbers) > 1 and numbers[0] >= min(numbers[1:]))
+        has_risen = len(numbers) > 1 and numbers[0] >= min(numbers[1:])
+        return len(members) < len(ADDRESSES) or (len(answers) == 1 and has_risen)
 
     def leader(self):
-        """Waits up to ten seconds until the running nodes agree on who runs, and who of those leads. Returns None otherwise."""
+        """Waits up to ten seconds until the running nodes agree on who runs, and who of those leads.
+        Returns None otherwise."""
         deadline = time.monotonic() + 10
         while 2 * len(self.running()) > len(ADDRESSES) and (members := self.serving()) and time.monotonic() < deadline:
             for name in members if self.knows_versions(members) else []:
-                if all(self.ask(other, "status") == READY + name and self.knows_who_runs(other, members) for other in members):
+                if all(self.ask(other, "status") == READY + name and self.knows_who_runs(other, members)
+                       for other in members):
                     return name
             time.sleep(0.02)
         return None
@@ -85,8 +89,9 @@ class Cluster:
         members = ",".join(f"{name}={address}" for name, address in ADDRESSES.items())
         variables["BANK_PROGRAM"] = self.versions[name]
         with open(self.log(name), "a") as log:
-            self.processes[name] = subprocess.Popen([self.program, name, self.directory / name, members], env=os.environ | variables,
-                                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+            self.processes[name] = subprocess.Popen(
+                [self.program, name, self.directory / name, members], env=os.environ | variables,
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
         if has_failed := self.ask(name, "status").startswith(("has exited", "is down")):
             self.processes[name].wait()
             print(f"{name}: has exited: {self.log(name).read_text().splitlines()[-1]}")
