@@ -144,6 +144,18 @@ struct responses_lost {
   TROUPE_CODED_FIELDS("responses_lost", 14, session, last_number);
 };
 
+/// To the leader, which answers with `delivery_confirmed`. The earlier writes have then arrived.
+struct delivery_probe {
+  session_id session;
+  std::uint64_t sends = 0; ///< how often the node had sent any write
+  TROUPE_CODED_FIELDS("delivery_probe", 22, session, sends);
+};
+
+struct delivery_confirmed {
+  delivery_probe probe;
+  TROUPE_CODED_FIELDS("delivery_confirmed", 23, probe);
+};
+
 // ---- upgrades. The leader proposes these entries, and one that is out of date has no effect.
 
 /// Ends a range of the log, for which the members then report the hash of their replies.
@@ -248,8 +260,9 @@ struct transfer_declined {
 };
 
 /// What the routers of the nodes send to each other, and likewise their supervisors.
-using router_message = std::variant<node_request, open_session, write_rejected, writes_executed,
-                                    responses_lost, read_index_request, read_index_response>;
+using router_message =
+    std::variant<node_request, open_session, write_rejected, writes_executed, responses_lost, delivery_probe,
+                 delivery_confirmed, read_index_request, read_index_response>;
 using supervisor_message = std::variant<member_report, cluster::clock_request, cluster::clock_response,
                                         state_hash, entries_lost, transfer_request, transfer_declined>;
 using node_message = boost::mp11::mp_append<router_message, supervisor_message>;

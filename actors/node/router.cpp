@@ -71,20 +71,24 @@ node_router::behavior_type node_router::make_behavior() {
 /// Takes a message of any router, also of this one.
 void node_router::on_message(replica_id from, router_message& message) {
   std::visit(
-      overloaded{[&](node_request& write) { writes_.emplace_back(from, std::move(write)); },
-                 [&](const open_session& opening) {
-                   proposals_.push_back({from, {opening.session, 0}});
-                   send(actors_->raft, raft::propose{{encode_open_session(opening)}});
-                 },
-                 [&](const read_index_request& request) { new_index_requests_.emplace_back(from, request); },
-                 [&](const read_index_response& response) { reads_.on_index(response, now()); },
-                 [&](const write_rejected& rejection) { forwarder_.on_rejection(from, rejection, now()); },
-                 [&](const writes_executed& progress) { forwarder_.on_executed(from, progress, now()); },
-                 [&](const responses_lost& loss) {
-                   reads_.on_loss(from);
-                   if (loss.session == settings_.session)
-                     forwarder_.on_loss(from, now(), loss.last_number);
-                 }},
+      overloaded{
+          [&](node_request& write) { writes_.emplace_back(from, std::move(write)); },
+          [&](const open_session& opening) {
+            proposals_.push_back({from, {opening.session, 0}});
+            send(actors_->raft, raft::propose{{encode_open_session(opening)}});
+          },
+          [&](const read_index_request& request) { new_index_requests_.emplace_back(from, request); },
+          [&](const read_index_response& response) { reads_.on_index(response, now()); },
+          [&](const write_rejected& rejection) { forwarder_.on_rejection(from, rejection, now()); },
+          [&](const writes_executed& progress) { forwarder_.on_executed(from, progress, now()); },
+          [&](const delivery_probe& probe) { send_to(from, delivery_confirmed{probe}); },
+          [&](const delivery_confirmed& answer) { forwarder_.on_delivered(from, answer.probe, now()); },
+          [&](const responses_lost& loss) {
+            reads_.on_loss(from);
+            forwarder_.repeat_probe();
+            if (loss.session == settings_.session)
+              forwarder_.on_loss(from, now(), loss.last_number);
+          }},
       message);
 }
 

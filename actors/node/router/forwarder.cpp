@@ -92,9 +92,23 @@ void forwarder::on_session(const current_session& report, instant now) {
     replaces_ = report.session;
     if (report.is_answer && std::exchange(is_opening_sent_, false))
       retransmit_at_ = now;
-  } else if (report.is_answer) { // a snapshot does not show which writes were skipped
-    release_up_to(UINT64_MAX, now);
+  } else if (report.is_answer) {
+    sends_before_snapshot_ = sends_;
+    is_probe_due_ = true;
   }
+}
+
+/// A snapshot does not show which writes were skipped, so all earlier ones are sent again. They must have
+/// arrived first, or frequent snapshots would fill a slow link with copies.
+void forwarder::on_delivered(replica_id peer, const delivery_probe& probe, instant now) {
+  if (peer != receiver_.first || probe.session != session_)
+    return;
+  for (auto& write : writes_)
+    if (write.is_among_first(probe.sends)) {
+      write.is_sent = false;
+      may_duplicate_ = true;
+      retransmit_at_ = std::min(retransmit_at_, now);
+    }
 }
 
 void forwarder::on_conditions(const node_conditions& conditions, instant now) {
@@ -110,6 +124,12 @@ forwarder::output forwarder::poll(const situation& node) {
     check_at_ = never;
     expire(now);
   }
+  const auto may_be_skipped = [this](const auto& write) {
+    return write.is_among_first(sends_before_snapshot_);
+  };
+  if (leader_ != no_replica && std::exchange(is_probe_due_, false) &&
+      std::ranges::any_of(writes_, may_be_skipped))
+    output_.requests.emplace_back(delivery_probe{session_, sends_before_snapshot_});
   if (leader_ != no_replica && now >= retransmit_at_)
     retransmit(node);
   if (leader_ != no_replica && retransmit_at_ == never && is_open() && !is_draining_ && node.may_begin &&
@@ -223,6 +243,7 @@ void forwarder::refuse_first(const char* reason) {
 
 void forwarder::send(numbered_write& write) {
   write.is_sent = true;
+  write.sent_as = ++sends_;
   write.request.sequence->acknowledged = writes_.front().number() - 1;
   output_.requests.emplace_back(write.request);
 }

@@ -36,6 +36,9 @@ class forwarder {
   /// The peer may not have got the writes up to this number, or its rejections of them may be lost.
   void on_loss(replica_id peer, instant now, std::uint64_t last_number = UINT64_MAX);
   void on_rejection(replica_id peer, const write_rejected& rejection, instant now);
+  void on_delivered(replica_id peer, const delivery_probe& probe, instant now);
+  /// The answer to a `delivery_probe` may have been lost.
+  void repeat_probe() { is_probe_due_ = true; }
   /// The write was committed, but it was not its turn.
   void on_skipped(std::uint64_t number, instant now);
   /// Takes the progress of any member, also of this one.
@@ -62,9 +65,11 @@ class forwarder {
     request_ticket ticket;
     caller_ptr caller;
     instant deadline;
-    bool is_sent = false; ///< a copy is in the leader's log, or on its way there
+    bool is_sent = false;      ///< a copy is in the leader's log, or on its way there
+    std::uint64_t sent_as = 0; ///< `sends_`, after that copy
 
     std::uint64_t number() const { return request.sequence->number; }
+    bool is_among_first(std::uint64_t sends) const { return is_sent && sent_as <= sends; }
   };
 
   /// A `std::deque` would allocate for every second write.
@@ -115,9 +120,11 @@ class forwarder {
   bool may_duplicate_ = false;       ///< the writes that are to be sent again may be in the log already
   std::optional<catch_up> catch_up_; ///< before they are
   sent_copies copies_;               ///< the last time that they were
-  instant retransmit_at_ = never;    ///< until then, nothing is sent
-  instant check_at_ = never;         ///< for timeouts
-  duration pause_{0};                ///< before the last retransmission
+  std::uint64_t sends_ = 0, sends_before_snapshot_ = 0;
+  bool is_probe_due_ = false;
+  instant retransmit_at_ = never; ///< until then, nothing is sent
+  instant check_at_ = never;      ///< for timeouts
+  duration pause_{0};             ///< before the last retransmission
   output output_;
 };
 

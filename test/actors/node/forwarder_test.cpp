@@ -27,12 +27,16 @@ struct forwarder_fixture {
                       .deadline = now + 10s});
   }
   /// What is due after the delay: "w3/1" is write 3, which acknowledges the replies up to 1.
-  /// "2:unknown" is the failure of ticket 2.
+  /// "2:unknown" is the failure of ticket 2, and "p2" a probe after two sends.
   std::string poll(duration delay = {}) {
     now = now + delay;
     const auto due = subject.poll({now, true, commit, applied});
     std::string text;
     for (const auto& message : due.requests) {
+      if (const auto* const probe = std::get_if<delivery_probe>(&message)) {
+        text += " p" + std::to_string(probe->sends);
+        continue;
+      }
       const auto& sequence = std::get<node_request>(message).sequence.value();
       text += " w" + std::to_string(sequence.number) + '/' + std::to_string(sequence.acknowledged);
     }
@@ -155,7 +159,17 @@ TEST_CASE_FIXTURE(forwarder_fixture,
   poll();
   execute(1);
   subject.on_session({session, true}, now);
+  submit();
+  CHECK(poll() == "p2 w3/1");
+  subject.repeat_probe();
+  CHECK(poll() == "p2");
+  subject.on_delivered(second_leader, {session, 2}, now);
+  CHECK(poll() == "");
+  subject.on_delivered(first_leader, {session, 2}, now);
   CHECK(poll() == "w2/1");
+  subject.on_delivered(first_leader, {session, 2}, now);
+  subject.repeat_probe();
+  CHECK(poll() == "");
 }
 
 TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it ignores the progress of an earlier start") {
