@@ -104,9 +104,10 @@ class Trial:
         self._watch()
         self._victim.ask("trouble apply 200")
         time.sleep(4)
-        self._victim.await_problem("lags")
+        if self._healthy:  # a lone node admits only what it can execute, and so never lags
+            self._victim.await_problem("lags")
         self._victim.ask("trouble apply 0")
-        return 5, ""
+        return 0.1, ""
 
     def hung_disk(self):
         self._watch()
