@@ -48,7 +48,7 @@ struct queues : testkit::test_cluster {
   void check_refused(const std::vector<replica_id>& wrong, std::string_view reason = actors::replies_differ) {
     std::vector<testkit::request_number> sent;
     for (const auto id : wrong)
-      if (running(id))
+      if (status(id).phase != node_phase::stopped)
         for (const auto& cmd : {command{"PUSH", "early"}, command{"COUNT"}})
           sent.push_back(submit(cmd, first_client, id));
     const auto is_ready = [this](replica_id id) { return status(id).phase == node_phase::ready; };
@@ -65,6 +65,32 @@ struct queues : testkit::test_cluster {
 };
 
 } // namespace
+
+TEST_CASE("replies: a changed apply stops every node that replays, and the old program has all jobs") {
+  for (const std::size_t count : {1U, 3U, 5U})
+    for (const duration age : {1ms, 3'000ms}) // without a record, and with one
+      for (const duration gap : {-1ms, 0ms, 30ms, 400ms}) {
+        CAPTURE(count);
+        CAPTURE(age.count());
+        CAPTURE(gap.count());
+        queues cluster(count);
+        REQUIRE(cluster.execute({"PUSH", "job"}) == "1");
+        cluster.run_for(500ms);
+        REQUIRE(cluster.execute({"PUSH", ""}) == "2");
+        cluster.run_for(age);
+        if (gap < 0ms)
+          cluster.run_all(mistaken, 2);
+        for (const auto id : gap < 0ms ? std::vector<replica_id>() : cluster.ids()) {
+          cluster.run(id, mistaken, 2);
+          cluster.run_for(gap);
+        }
+        cluster.check_refused(cluster.ids());
+        cluster.run_all(mistaken, 2);
+        cluster.check_refused(cluster.ids());
+        cluster.run_all(original);
+        cluster.check_jobs("2");
+      }
+}
 
 TEST_CASE("replies: a wrong replay takes no snapshot, also after a crash") {
   queues cluster;
