@@ -1,11 +1,12 @@
 """Measures three processes of troupe::node on this machine.
 
   cpu        CPU time of all three processes for each write, with 1, 16 and 64 in flight. It takes turns with
-             troupe-server's INCR, NuRaft's raft_bench and libraft, if their options are given
+             troupe-server's INCR, NuRaft's raft_bench, libraft and the baseline, if their options are given
   rate       writes per second, for several numbers in flight and sizes. It takes turns with libraft and the baseline
   interfaces the same through callbacks, futures and an actor, at the leader and at a follower, and with TLS
   read       the median time of a lone read, at the leader and at a follower. It takes turns with the baseline
   failover   the longest wait of a follower's writes when the leader is killed
+  restart    how soon a restarted member is ready, beside a writer. It takes turns with the baseline
   memory     the peak memory of a counter after ten million writes
   snapshot   whether a state of 200 MB is saved, sent and loaded without an election
   backup     the longest wait of a write during a backup of 200 MB, and during a snapshot of it
@@ -137,6 +138,7 @@ def build_libraft_counter(beside):
 def cpu(options):
     subjects = [("node, tmpfs", node_cpu, options.program, "/dev/shm"), ("NuRaft, memory", nuraft_cpu, options.nuraft, "/dev/shm"),
                 ("node, disk", node_cpu, options.program, options.disk), ("troupe-server, disk", server_cpu, options.server, options.disk),
+                ("baseline, tmpfs", node_cpu, options.baseline, "/dev/shm"),
                 ("libraft, disk", node_cpu, options.libraft and build_libraft_counter(options.program), options.disk)]
     results = {}
     for _ in range(options.rounds):
@@ -210,6 +212,25 @@ def failover(options):
             waits.append(1e3 * float(longest))
             leader.start()
     print(f"failover after {len(waits)} kills: median {statistics.median(waits):.1f} ms, longest {max(waits):.1f} ms")
+
+
+def restart(options):
+    for name, program in ("node", options.program), ("baseline", options.baseline):
+        if program:
+            with tally_cluster(program, options.disk) as nodes:
+                times = []
+                for victim, end in itertools.product(nodes * options.rounds, (Node.stop, Node.kill)):
+                    await_leader(nodes)
+                    writer = next(node for node in nodes if node is not victim)
+                    writer.ask(f"load {os.devnull}")
+                    run_writes(victim, 1000, 16)
+                    end(victim)
+                    began = time.monotonic()
+                    victim.start()
+                    wait_for(lambda: victim.ask("status").startswith("ready"), "the restart")
+                    times.append(time.monotonic() - began)
+                    writer.ask("rest")
+            print(f"{name}: ready after a median of {statistics.median(times):.2f} s, and {max(times):.2f} s at most, in {len(times)} restarts")
 
 
 def memory(options):
@@ -292,7 +313,7 @@ def buffer(options):
 
 
 def main():
-    benchmarks = {function.__name__: function for function in (cpu, rate, interfaces, read, failover, memory, snapshot, backup, outage, buffer)}
+    benchmarks = {function.__name__: function for function in (cpu, rate, interfaces, read, failover, restart, memory, snapshot, backup, outage, buffer)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", help=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="NAME", help="default: all")
