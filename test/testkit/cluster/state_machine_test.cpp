@@ -392,10 +392,12 @@ TEST_CASE("state machine: log time does not go back under a leader that got it f
     cluster.execute({"TIME"});
   const auto last =
       std::stoll(cluster.execute({"TIME", std::string(10'000, 'x')}).value()); // forces a snapshot
-  cluster.run_for(1s);
+  const auto written_at = cluster.now();
+  cluster.run_for(2s); // the replies are compared, which takes two more entries
+  REQUIRE(cluster.snapshot(leader).outcome == outcome::ok);
   cluster.heal();
-  cluster.run_for(5s);
-  REQUIRE(cluster.core(late).log().base_index() + 2 == cluster.core(leader).log().last_index());
+  cluster.run_until(written_at + 6s);
+  REQUIRE(cluster.core(late).log().base_index() == cluster.core(leader).log().last_index());
   cluster.transfer_leadership(leader, late);
   cluster.run_for(1s);
   REQUIRE(cluster.leader() == late);
