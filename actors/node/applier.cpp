@@ -217,6 +217,10 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
 void applier::apply_control_entry(const raft::entry& entry) {
   if (const auto mismatch = state_->apply_control_entry(entry))
     stop_for(*mismatch);
+  // Only a majority's hash overrides the one that this node has stored.
+  if (const auto& doubt = replay_.doubt(), &undecided = state_->replies().disagreement();
+      doubt && undecided && undecided->last > doubt->after)
+    stop_for(*doubt);
   has_new_members_ |= !std::holds_alternative<raft::no_op>(entry.payload) && !decode_upgrade_entry(entry);
   if (const auto opening = decode_open_session(entry); opening && opening->node == host_.self)
     report_session(opening->session == settings_.session);

@@ -23,12 +23,14 @@ inline std::string in_entries(std::string_view problem, log_index after, log_ind
 inline std::runtime_error differing_replies_error(log_index after, log_index last) {
   return std::runtime_error(
       in_entries(replies_differ, after, last) +
-      ". If apply has changed, start the previous program, which finds all its data. Then raise "
+      ". If this program has changed apply, start the previous one, which finds all its data. Then raise "
       "node_options.version in the new one, and keep the old behaviour while context.version is lower. "
-      "Otherwise apply is not deterministic, as when it reads a clock. If only this node is wrong, start it "
-      "with "
-      "an empty directory. If no node can replay its log, stop all, and pass the result of load_directory to "
-      "restore");
+      "If changed programs have outvoted this one, keep this directory: stop all nodes, and pass the result "
+      "of "
+      "load_directory to restore. Otherwise apply is not deterministic, as when it reads a clock. If only "
+      "this "
+      "node is wrong, start it with an empty directory. If no node can replay its log, restore in the same "
+      "way");
 }
 
 inline std::runtime_error older_program_error(std::uint32_t program, std::uint32_t cluster) {

@@ -13,7 +13,7 @@ constexpr duration max_proposal_time = std::chrono::milliseconds(200);
 struct ballot {
   std::map<std::uint64_t, std::size_t> first_hand; ///< by hash; 0 for one that was only inherited
   std::size_t votes = 0;
-  bool awaits_working_voter = false;
+  bool awaits_working_voter = false, has_unchecked_replay = false;
 
   ballot(log_index mark, const member_reports& reports, const std::vector<replica_id>& voters) {
     for (const auto& [id, report] : reports) {
@@ -24,6 +24,7 @@ struct ballot {
       if (replies.hashes.mark != mark)
         continue;
       first_hand[replies.hashes.marked] += replies.is_inherited ? 0 : 1;
+      has_unchecked_replay |= !replies.is_compared();
       ++votes;
     }
   }
@@ -103,6 +104,8 @@ std::optional<upgrade_entry> upgrade_planner::next_record(log_index mark, const 
   const bool differ = result.first_hand.size() > 1;
   const bool can_change =
       differ ? support + voters.size() - result.votes >= quorum : result.awaits_working_voter;
+  if (can_change && differ && result.has_unchecked_replay) // a wrong replay would begin to serve
+    return std::nullopt;
   if (can_change &&
       now < open_since_.second + (differ && result.awaits_working_voter ? long_patience : short_patience))
     return std::nullopt;

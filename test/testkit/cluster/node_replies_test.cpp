@@ -146,6 +146,40 @@ TEST_CASE_FIXTURE(queues, "replies: a majority's record overrides the hash that 
   check_jobs("1");
 }
 
+TEST_CASE_FIXTURE(queues, "replies: a tie does not excuse a replay that differs from its own directory") {
+  const auto acknowledging = elect(), upgraded = follower(0);
+  SUBCASE("the other wrong node is running") {
+    run(upgraded, mistaken, 2);
+    REQUIRE(becomes_ready(upgraded));
+  }
+  SUBCASE("it is being restarted") { shut_down(upgraded); }
+  REQUIRE(execute_at(acknowledging, {"PUSH", "job"}) == "1");
+  run_for(300ms);
+  REQUIRE(execute_at(acknowledging, {"PUSH", ""}) == "2");
+  run(acknowledging, mistaken, 2);
+  if (!running(upgraded))
+    run(upgraded, mistaken, 2);
+  check_refused({acknowledging});
+  run_all(original);
+  check_jobs("2");
+}
+
+TEST_CASE_FIXTURE(queues, "replies: a replay that ties with a member waits for the one that is down") {
+  const auto wrong = follower(0), late = follower(1);
+  crash(late);
+  execute({"PUSH", "job"});
+  run_for(300ms);
+  REQUIRE(execute({"PUSH", ""}) == "2");
+  crash(wrong);
+  run(wrong, mistaken);
+  CHECK_FALSE(becomes_ready(wrong, 30s));
+  CHECK(execute_at(elect(), {"PUSH", "job"}) == "3");
+  start(late);
+  check_refused({wrong});
+  run(wrong, original);
+  check_jobs("3");
+}
+
 TEST_CASE_FIXTURE(queues, "replies: without a majority nobody stops or waits, and every status says so") {
   const auto restarted = follower(0), other = follower(1);
   SUBCASE("all differ") {}
@@ -160,6 +194,7 @@ TEST_CASE_FIXTURE(queues, "replies: without a majority nobody stops or waits, an
   CHECK(run_until([&] { return all_report(true); }, now() + 3s));
   start(other);
   execute({"SERIAL"});
+  run_for(3s); // before the record, the replay would differ from the hash in its own directory
   run(restarted, original);
   CHECK(becomes_ready(restarted));
   execute({"PUSH", "job"});
