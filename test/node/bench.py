@@ -46,8 +46,8 @@ def started(nodes, **settings):
 
 
 @contextlib.contextmanager
-def tally_cluster(program, parent, has_tls=False, **settings):
-    addresses = {name: f"127.0.0.1:{PORT + n}" for n, name in enumerate("abc")}
+def tally_cluster(program, parent, has_tls=False, port=PORT, **settings):
+    addresses = {name: f"127.0.0.1:{port + n}" for n, name in enumerate("abc")}
     with tempfile.TemporaryDirectory(dir=parent) as work:
         if has_tls:
             make_certificates(addresses, work)
@@ -186,12 +186,15 @@ def interfaces(options):
 
 
 def read(options):
+    """The time of a wake-up varies from second to second, so short batches take turns."""
     batch, times = 50, {}
-    for _, (name, program) in itertools.product(range(options.rounds), (("node", options.program), ("baseline", options.baseline))):
-        if program:
-            with tally_cluster(program, options.disk) as nodes:
-                for role, node in leader_and_follower(nodes).items():
-                    times.setdefault((role, name), []).extend(run_writes(node, batch, 1, "read")[0] / batch for _ in range(100))
+    programs = {name: program for name, program in (("node", options.program), ("baseline", options.baseline)) if program}
+    for _ in range(options.rounds):
+        with contextlib.ExitStack() as stack:
+            clusters = {name: leader_and_follower(stack.enter_context(tally_cluster(program, options.disk, port=PORT + 3 * n)))
+                        for n, (name, program) in enumerate(programs.items())}
+            for role, _, name in itertools.product(clusters["node"], range(100), clusters):
+                times.setdefault((role, name), []).append(run_writes(clusters[name][role], batch, 1, "read")[0] / batch)
     for (role, name), seconds in sorted(times.items()):
         print(f"{name}: a lone read at {role} takes {statistics.median(seconds) * 1e6:.1f} us")
 

@@ -22,7 +22,7 @@ HOUR_MS = 3_600_000
 
 
 def time_write(node):
-    failures, seconds, _ = node.ask("run 1 1").split()
+    failures, seconds, _ = node.ask("run 1 1 0 futures").split()
     return float(seconds) if failures == "0" else float("inf")
 
 
