@@ -45,7 +45,7 @@ async function compareTools(...files: string[]) {
   assert.equal(latencyOf(op), Math.max(...answered.map(latencyOf)));
   assert.deepEqual([latencyOf(op), op.longestDelay], [slowest.ns, { time: slowest.cause_ns, text: slowest.cause }]);
   const explained = run("troupe-trace", "explain", op.mids[0], ...files);
-  const [, total, longest, cause] = /and answered after (.*)\n +(\S+ \S+)  (.*)\n/.exec(explained)!;
+  const [, total, longest, cause] = /and answered after (.*)\n +(\S+ \S+) {2}(.*)\n/.exec(explained)!;
   assertShows(total, slowest.ns);
   assertShows(longest, slowest.cause_ns);
   assert.equal(cause, slowest.cause);
