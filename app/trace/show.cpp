@@ -19,6 +19,8 @@
 #include <tuple>
 #include <unistd.h>
 
+#include <utility>
+
 namespace troupe::trace_app {
 
 namespace {

@@ -142,7 +142,7 @@ TEST_CASE_FIXTURE(node_fixture, "a pending request keeps its handle alive") {
 }
 
 TEST_CASE_FIXTURE(actor_fixture, "CAF serializes any command and reply, and refuses an unknown outcome") {
-  const auto copy = [this](auto original, auto& result) {
+  const auto copy = [this](const auto& original, auto& result) {
 #if __has_include(<caf/anon_mail.hpp>)
     caf::byte_buffer bytes;
     return caf::binary_serializer(system, bytes).apply(original) &&

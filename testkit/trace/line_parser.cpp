@@ -15,6 +15,8 @@
 #include <rapidjson/error/en.h>
 #include <xxhash.h>
 
+#include <utility>
+
 namespace troupe::trace {
 
 namespace {

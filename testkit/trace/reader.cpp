@@ -8,6 +8,8 @@
 #include <deque>
 #include <fmt/format.h>
 
+#include <utility>
+
 namespace troupe::trace {
 
 namespace {

@@ -15,8 +15,8 @@ namespace {
 struct release {
   std::uint32_t rejects_empty_jobs = UINT32_MAX;
   std::uint32_t saves_rejections = UINT32_MAX;
-  bool has_count = false;             ///< the read COUNT
   std::uint32_t oldest_version = 1;   ///< the code for earlier entries has been deleted
+  bool has_count = false;             ///< the read COUNT
   bool loads_only_new_format = false; ///< another mistake
 };
 

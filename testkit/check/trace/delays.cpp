@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <forward_list>
+#include <utility>
 
 namespace troupe::trace {
 

@@ -37,9 +37,11 @@ std::vector<drawn_moment> moments_of(const std::string& setup, const std::vector
   };
   played.emplace("s.txt", run_options{.narrator = [](const narration&) {}, .on_moment = on_moment});
   played->add(setup);
-  for (const auto& statement : statements)
-    if (played->add(running = statement))
+  for (const auto& statement : statements) {
+    running = statement;
+    if (played->add(statement))
       break;
+  }
   return moments;
 }
 
