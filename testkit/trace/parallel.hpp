@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <atomic>
 #include <future>
+#include <memory>
 #include <thread>
 #include <vector>
 
@@ -14,7 +15,9 @@ inline std::size_t core_count() { return std::max(1U, std::thread::hardware_conc
 /// The result's destructor waits for the function, and its `get` rethrows an exception.
 template <class Function>
 auto in_background(Function function) {
-  return std::async(std::launch::async | std::launch::deferred, std::move(function));
+  // If no thread can be started, `std::async` takes its argument a second time, so that must not be moved.
+  const auto call = [shared = std::make_shared<Function>(std::move(function))] { return (*shared)(); };
+  return std::async(std::launch::async | std::launch::deferred, call);
 }
 
 /// Calls `function(index)` for each index below `count`, in any order.

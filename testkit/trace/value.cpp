@@ -1,5 +1,6 @@
 #include "testkit/trace/value.hpp"
 
+#include "actors/json/writer.hpp"
 #include "actors/trace/content.hpp"
 #include "testkit/trace/json_stream.hpp"
 
@@ -30,9 +31,9 @@ class tree_builder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, tree
   bool Int64(std::int64_t number) { return add_integer(number); }
   bool Uint64(std::uint64_t number) { return add_integer(number); }
   bool Double(double number) {
-    json::string_buffer buffer;
-    json::sax_writer<json::string_buffer>(buffer).Double(number);
-    return add_scalar({buffer.GetString(), buffer.GetSize()});
+    std::string text;
+    json::json_writer(text).real(number);
+    return add_scalar(text);
   }
   bool String(const char* text, rapidjson::SizeType size, bool /*copy*/) {
     return add_scalar({text, size}, true);
