@@ -26,7 +26,7 @@ class caller {
   bool is_claimed() const { return is_claimed_; }
   virtual void deliver(reply result) = 0;
   /// Only for `compare_states`, which gets a reply instead if it fails.
-  virtual void deliver_comparison(state_comparison /*result*/) {}
+  virtual void deliver_comparison(state_comparison /*result*/) {} // NOLINT(performance-*)
 
   void answer(reply result) {
     if (claim())
