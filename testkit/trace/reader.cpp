@@ -77,9 +77,11 @@ void read_blocks(const byte_source& source, recording& file,
   std::size_t line = 1;
   while (!blocks.is_at_end() || !pending.empty()) {
     while (!blocks.is_at_end() && pending.size() < max_pending) {
-      auto work = [block = blocks.next()] { return parse_lines(block); };
-      pending.push_back(blocks.is_at_end() ? std::async(std::launch::deferred, std::move(work))
-                                           : in_background(std::move(work)));
+      auto block = blocks.next();
+      if (blocks.is_at_end())
+        pending.push_back(std::async(std::launch::deferred, parse_lines, std::move(block)));
+      else
+        pending.push_back(in_background(std::bind_front(parse_lines, std::move(block))));
     }
     auto [records, error] = pending.front().get();
     pending.pop_front();
