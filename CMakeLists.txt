@@ -6,7 +6,7 @@ project(troupe VERSION 0.8.0 LANGUAGES CXX
         DESCRIPTION "A Raft-replicated key-value store built on CAF actors")
 set(troupe_version ${PROJECT_VERSION}-dev) # what the programs report; a release has no suffix
 
-set(troupe_container_hint "The replica and its tools also run in a container: see docs/container.md.")
+set(troupe_container_hint "The replica and its tools also run in a container: see docs/installing.md.")
 if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux)
   message(FATAL_ERROR "Troupe needs Linux, but this is ${CMAKE_SYSTEM_NAME}. ${troupe_container_hint}")
 endif()

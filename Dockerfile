@@ -1,4 +1,4 @@
-# The course replica and its tools, without the server. docs/container.md shows how to build and run this.
+# The course replica and its tools, without the server. docs/installing.md shows how to build and run this.
 FROM docker.io/library/debian:13-slim AS toolchain
 COPY scripts/build.sh /tmp/
 RUN . /tmp/build.sh && ensure_packages

@@ -138,7 +138,7 @@ keep_or_enable() {
 build() {
   command -v cmake >/dev/null 2>&1 || {
     echo "Troupe needs CMake 3.22 or later. Its dependencies, by their Debian names: $(required_packages | xargs)" >&2
-    echo "On macOS or Windows, use the container instead: see docs/container.md." >&2
+    echo "On macOS or Windows, use the container instead: see docs/installing.md." >&2
     return 1
   }
   preset=$1

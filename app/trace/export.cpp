@@ -113,7 +113,7 @@ exit_status export_trace(const export_options& options) {
 void add_export(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<export_options>();
   auto* command = app.add_subcommand("export", "Convert a trace for another tool");
-  command->footer("See docs/internals/trace_export.md for how to open each format.");
+  command->footer("See docs/debugging.md for how to open each format.");
   options->input.add_options(*command);
   command->add_option("--to", options->to, "perfetto, or history for troupe-check")
       ->required()

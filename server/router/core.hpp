@@ -159,7 +159,7 @@ class core {
 
   /// Committed entries wait here while a snapshot loads, the front end has no room for their events, or a
   /// snapshot or checksum must come first. Raft gets its credit back when none is left
-  /// (docs/design/actors.md).
+  /// (docs/architecture.md).
   std::deque<raft::entry_ptr> backlog_;
   unsigned owed_credits_ = 0;
   histogram apply_latency_;               ///< per batch of committed entries

@@ -1,4 +1,4 @@
-// Tests the replica that docs/flaky-replica.md debugs. The page's exact output is checked by
+// Tests the replica that docs/diagnose.md debugs. The page's exact output is checked by
 // scripts/examples.
 
 #include "test/app/sim_support.hpp"

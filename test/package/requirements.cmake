@@ -20,4 +20,4 @@ expect_error(
   "fmt 8.1.1 is too old.*Boost 1.71 is too old.*doctest is missing .or pass -DTROUPE_BUILD_TESTS=OFF.*install libcaf-dev libcli11-dev"
   -DCMAKE_FIND_ROOT_PATH=${WORK} -DCMAKE_FIND_ROOT_PATH_MODE_PACKAGE=ONLY -DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY)
 
-expect_error("needs Linux.*docs/container.md" -DCMAKE_SYSTEM_NAME=FreeBSD)
+expect_error("needs Linux.*docs/installing.md" -DCMAKE_SYSTEM_NAME=FreeBSD)

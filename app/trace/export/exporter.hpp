@@ -1,5 +1,5 @@
 #pragma once
-// Converts traces for other tools. The formats are described in docs/internals/trace_export.md.
+// Converts traces for other tools. The formats are described in docs/debugging.md.
 
 #include "testkit/trace/reader.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Renders a trace as a self-contained HTML report. See docs/trace_viewer.md.
+// Renders a trace as a self-contained HTML report. See docs/debugging.md.
 
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/trace/reader.hpp"

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A Raft key-value store for the course's simulator: replica.py PORT ID PEER...
 
-One line of this file is wrong, so it sometimes loses a write. docs/flaky-replica.md shows how to find that line.
+One line of this file is wrong, so it sometimes loses a write. docs/diagnose.md shows how to find that line.
 Section numbers refer to the Raft paper. The state is in memory only, so a replica must not restart.
 """
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs once, when Gradescope builds the image. See docs/course.md.
+# Runs once, when Gradescope builds the image. See docs/simulator.md.
 set -eu
 source=$(dirname "$0")
 command -v python3 >/dev/null || { apt-get update && apt-get install -y python3; }
