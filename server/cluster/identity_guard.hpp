@@ -1,5 +1,5 @@
 #pragma once
-// Decides which process may use a member's identity (server/docs/design/identity.md). A copy of a data
+// Decides which process may use a member's identity (server/docs/design/membership.md). A copy of a data
 // directory has the same cluster name and id as its original, so only the random incarnation of each process
 // tells them apart.
 

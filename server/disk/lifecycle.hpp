@@ -40,7 +40,7 @@ struct member_removed : start_refused {
   using start_refused::start_refused;
 };
 
-/// Another process is running with the identity that the directory holds (server/docs/design/identity.md).
+/// Another process is running with the identity that the directory holds (server/docs/design/membership.md).
 struct original_found : start_refused {
   /// @param address  of the other process; may be empty
   explicit original_found(const std::string& directory, const std::string& address = {});

@@ -1,5 +1,5 @@
 #pragma once
-// See server/docs/design/identity.md.
+// See server/docs/design/membership.md.
 
 #include "protocol/added_field.hpp"
 #include "protocol/cluster/bootstrap_messages.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// Finds a peer among the addresses at which it may be. See server/docs/design/identity.md.
+// Finds a peer among the addresses at which it may be. See server/docs/design/membership.md.
 
 #include "server/peer/exchange.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 // Finds out whether another process still has the identity that a new one claims
-// (server/docs/design/identity.md).
+// (server/docs/design/membership.md).
 
 #include "server/cluster/identity_guard.hpp"
 #include "server/peer/exchange.hpp"

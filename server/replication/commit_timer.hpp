@@ -1,5 +1,5 @@
 #pragma once
-// The time of a commit, which sizes the write window. See server/docs/design/flow-control.md.
+// The time of a commit, which sizes the write window. See server/docs/design/writes.md.
 
 #include "server/cluster/disk_level.hpp"
 #include "server/replication/recent_minimum.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// Decides which members a node's bulk writes wait for. See server/docs/design/flow-control.md.
+// Decides which members a node's bulk writes wait for. See server/docs/design/writes.md.
 
 #include "server/cluster/member_condition.hpp"
 #include "server/cluster/messages.hpp"

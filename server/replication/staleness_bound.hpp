@@ -1,5 +1,5 @@
 #pragma once
-// Decides whether a node may serve stale reads. See server/docs/design/reads.md.
+// Decides whether a node may serve stale reads. See server/docs/design/writes.md.
 
 #include "protocol/types.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// The router of a server node. server/README.md follows a SET and a GET through it.
+// The router of a server node. server/docs/architecture.md follows a SET and a GET through it.
 
 #include "server/router/clients/client_service.hpp"
 #include "server/router/cluster_upkeep.hpp"

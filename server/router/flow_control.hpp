@@ -1,5 +1,5 @@
 #pragma once
-// The router's part of flow control. See server/docs/design/flow-control.md.
+// The router's part of flow control. See server/docs/design/writes.md.
 
 #include "server/replication/pace_tracker.hpp"
 #include "server/router/clients/client_service.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // The fault `copy`: servers start from copies of running members' directories
-// (server/docs/design/identity.md).
+// (server/docs/design/membership.md).
 
 #include "server/sim/redis_client.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"

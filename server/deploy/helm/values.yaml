@@ -1,4 +1,4 @@
-# The procedures are in server/docs/kubernetes.md and server/docs/kubernetes-shards.md.
+# The procedures are in server/docs/kubernetes.md.
 
 # An upgrade cannot change these. Objects are named RELEASE-NAME, and NAME is also the label app.kubernetes.io/name.
 nameOverride: "" # replaces NAME; default: troupe, or the alias in a parent chart

@@ -1,5 +1,5 @@
 #pragma once
-// Flow control for the writes of a node's clients. See server/docs/design/flow-control.md.
+// Flow control for the writes of a node's clients. See server/docs/design/writes.md.
 
 #include "server/resp/limits.hpp"
 #include "server/resp/requests.hpp"

@@ -1,4 +1,4 @@
-// Nodes that start from copies of the directories of running nodes (server/docs/design/identity.md).
+// Nodes that start from copies of the directories of running nodes (server/docs/design/membership.md).
 // TROUPE_COPY_RUNS repeats the first test, with other orders and spacings.
 
 #include "server/test/app/process_shards.hpp"

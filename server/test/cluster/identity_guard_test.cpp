@@ -1,4 +1,4 @@
-// Which process may use a member's identity (server/docs/design/identity.md).
+// Which process may use a member's identity (server/docs/design/membership.md).
 
 #include "server/cluster/identity_guard.hpp"
 

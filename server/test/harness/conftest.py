@@ -1,4 +1,4 @@
-"""The options and fixtures of the tests. README.md describes the harness."""
+"""The options and fixtures of the tests. server/CONTRIBUTING.md describes the harness."""
 import contextlib
 import fcntl
 import os

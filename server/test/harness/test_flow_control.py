@@ -1,4 +1,4 @@
-"""What small clients get beside a bulk job, and what the job gets (server/docs/design/flow-control.md).
+"""What small clients get beside a bulk job, and what the job gets (server/docs/design/writes.md).
 
 The tests that CI runs count writes instead of measuring time. Those that compare times need the whole machine."""
 import contextlib

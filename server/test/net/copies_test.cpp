@@ -1,4 +1,4 @@
-// Real transports of which two have the same identity (server/docs/design/identity.md).
+// Real transports of which two have the same identity (server/docs/design/membership.md).
 
 #include "server/peer/frames.hpp"
 #include "server/peer/tcp_transport.hpp"

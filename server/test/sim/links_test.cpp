@@ -1,4 +1,4 @@
-// Readiness and status while a link between two followers is broken (server/docs/design/identity.md).
+// Readiness and status while a link between two followers is broken (server/docs/design/membership.md).
 
 #include "server/test/sim/server_fixture.hpp"
 

@@ -219,7 +219,7 @@ take_step() {
   stranger=$(find_stranger)
   empty=$(first_empty $leaving)
   if [ -n "$refounded" ]; then
-    fail "$refounded has been founded anew, without its data. See \"A shard is lost\" in server/docs/kubernetes-shards.md"
+    fail "$refounded has been founded anew, without its data. See \"A shard is lost\" in server/docs/kubernetes.md"
   elif is_new && [ "$(count_slots $STAYING)" -lt $slot_count ]; then
     [ "$PHASE" = post ] || exit 0
     claim_slots || wait_or_fail "the shards could not claim their slots"

@@ -2,7 +2,7 @@
 {{- /* The other kind of release has other StatefulSets and claims, so it would start empty. */}}
 {{- $other := ternary (print $name "-s0") $name (empty .Values.shards) }}
 {{- if or (lookup "apps/v1" "StatefulSet" .Release.Namespace $other) (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $other)) }}
-{{- fail (printf "this release is %s, or has such claims, and `shards` cannot change that. Install another release, and copy the data with `troupe-admin import`: server/docs/kubernetes-shards.md" (ternary "sharded" "unsharded" (empty .Values.shards))) }}
+{{- fail (printf "this release is %s, or has such claims, and `shards` cannot change that. Install another release, and copy the data with `troupe-admin import`: server/docs/kubernetes.md#shards" (ternary "sharded" "unsharded" (empty .Values.shards))) }}
 {{- end }}
 
 {{- if .Values.shards }}
