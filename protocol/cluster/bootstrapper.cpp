@@ -176,8 +176,6 @@ std::string bootstrapper::obstacle(const contact& other) const {
   const auto& peer = *answer_of<directory_is_empty>(other);
   if (peer.name != other.member.name)
     return fmt::format("the node at this address is named {}", peer.name);
-  if (options_.version_problem && !options_.version_problem(peer.version).empty())
-    return std::string(options_.version_problem(peer.version));
   if (peer.list != options_.list)
     return fmt::format("{} differs: it has {}, but this node has {}", options_.list_option,
                        format_member_list(peer.list), format_member_list(options_.list));

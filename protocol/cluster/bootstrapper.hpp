@@ -44,8 +44,6 @@ struct bootstrap_options {
   std::vector<listed_member> list; ///< not empty, with unique names; need not contain `name`
   std::uint32_t version = 0;       ///< the highest cluster version that this node supports
   replica_id first_id = first_member_id;
-  /// Says why no cluster can be founded with a node of this version, or returns "". Null accepts all.
-  std::string_view (*version_problem)(std::uint32_t) = nullptr;
   std::string_view list_option = "--initial-cluster"; ///< what the operator calls `list`
 };
 

@@ -25,10 +25,6 @@ std::string join_refusal(const bootstrap_requested& requested, const cluster_sta
 
 } // namespace
 
-std::string_view founder_version_problem(std::uint32_t version) {
-  return is_outdated(version) ? "its troupe-server is older than 0.7.0: upgrade it first" : "";
-}
-
 raft::storage_write founding_log(const std::vector<initial_member>& founders) {
   constexpr term_number term{1};
   raft::configuration configuration;

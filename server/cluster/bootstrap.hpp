@@ -10,9 +10,6 @@
 
 namespace troupe::cluster {
 
-/// Why a server that supports only this cluster version cannot be a founder; empty if it can.
-std::string_view founder_version_problem(std::uint32_t version);
-
 /// What every founder stores before it starts Raft: the voters and their names, committed in term 1.
 /// @param founders  sorted by id and not empty
 raft::storage_write founding_log(const std::vector<initial_member>& founders);

@@ -130,7 +130,7 @@ struct shard_hello {
   hello sender; ///< its cluster is its shard
   cluster::incarnation_id incarnation = 0;
   std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
-  /// Always true. Each end sends an empty frame after a second in which it has received data.
+  /// Always true, or 0.7.0 rejects the empty frame that follows each second in which data has arrived.
   encoding::added<1, bool> uses_receipts = {};
   TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard, uses_receipts);
 };

@@ -238,14 +238,4 @@ TEST_CASE("bootstrap: nodes with different lists found nothing, and name both li
         "waiting for 1 at 1 (--initial-cluster differs: it has 0=0,1=1,2=2, but this node has 0=0,1=1)");
 }
 
-TEST_CASE("bootstrap: no cluster is founded with a node that is older than 0.7.0") {
-  bootstrapper first({"0", list_of(2), latest_cluster_version, first_member_id, founder_version_problem}, {7},
-                     0);
-  const bootstrapper second({"1", list_of(2), oldest_cluster_version - 1}, {8}, 0);
-  first.on_response(0, second.respond(first.request_for(0)));
-  CHECK_FALSE(first.advance(true));
-  CHECK(first.describe_wait() ==
-        "waiting for 1 at 1 (its troupe-server is older than 0.7.0: upgrade it first)");
-}
-
 } // namespace troupe::cluster::bootstrap_test
