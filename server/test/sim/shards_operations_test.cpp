@@ -305,6 +305,29 @@ TEST_CASE_FIXTURE(shards_fixture,
   CHECK(state(source).completed_moves == 3);
 }
 
+TEST_CASE_FIXTURE(shards_fixture, "shards: the MEET of a shard that is older than 0.7.0 is refused") {
+  const auto added = start_shard(1);
+  auto version = cluster::oldest_cluster_version - 1;
+  network().set_filter([&](const auto& sent) {
+    auto message = sent.message();
+    auto* const request = std::get_if<cluster::meet_request>(&message);
+    if (request == nullptr)
+      return true;
+    request->sender.version.value = version;
+    auto& receiver = shard(target);
+    receiver.schedule_at(now() + 1ms, [&receiver, sent, message] {
+      receiver.receive(sent.to.node, sent.receiver, {sent.sender, message});
+    });
+    return false;
+  });
+  CHECK(meet(added, target) == "-ERR This shard is older than 0.7.0: upgrade all its nodes first\r\n");
+  run_for(2s);
+  CHECK(state(target).find(name(added)) == nullptr);
+  CHECK(state(added).find(name(target)) == nullptr);
+  version = cluster::oldest_cluster_version;
+  CHECK(meet(added, target) == ok);
+}
+
 TEST_CASE_FIXTURE(shards_fixture, "shards: a MEET whose responses are lost completes by itself") {
   const auto added = start_shard(1);
   network().set_filter(
