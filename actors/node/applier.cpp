@@ -118,7 +118,7 @@ instant applier::take_step(work_kind kind, instant began_at) {
       send(actors_->log_store, progress_.write_part());
     break;
   case work_kind::backup:
-    if (backup_->advance(*state_, progress_) == backup_producer::step::ended)
+    if (!backup_->advance(*state_, progress_))
       backup_.reset();
     break;
   case work_kind::hash:

@@ -52,16 +52,16 @@ std::string backup_producer::take_view(const node_state& state, const replicated
   return header;
 }
 
-backup_producer::step backup_producer::advance(const node_state& state, const replicated_state& progress) {
+bool backup_producer::advance(const node_state& state, const replicated_state& progress) {
   if (has_failed())
-    return step::ended;
+    return false;
   if (!sink_->has_room())
-    return step::waiting;
+    return true;
   if (view_ && view_->is_abandoned())
     drop_view();
   if (!view_ && attempts_ == max_backup_attempts) {
     sink_->fail("the state has changed too much while it was saved. Try another node, or a quieter time");
-    return step::ended;
+    return false;
   }
   std::string part;
   bool is_last = false;
@@ -71,13 +71,13 @@ backup_producer::step backup_producer::advance(const node_state& state, const re
         is_last = view_->write_chunk(part, part_bytes);
       })) {
     sink_->fail(std::move(*failure));
-    return step::ended;
+    return false;
   }
   hasher_.add_chunk(part);
   sink_->write(is_last ? part + checksum_bytes(hasher_) : std::move(part));
   if (is_last)
     sink_->complete(index_);
-  return is_last ? step::ended : step::written;
+  return !is_last;
 }
 
 loaded_state read_backup(const disk::file& file, const std::string& path, std::string_view application,

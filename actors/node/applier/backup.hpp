@@ -14,14 +14,12 @@ inline constexpr auto backup_is_running = "another backup of this node is in pro
 /// Serializes one backup in parts, on the applier's thread.
 class backup_producer {
  public:
-  enum class step { written, waiting, ended };
-
   backup_producer(std::shared_ptr<backup_sink> sink, std::string application)
       : sink_(std::move(sink)), application_(std::move(application)) {}
 
   /// Passes the next part to the sink, if that has room. An exception of the state machine fails the backup.
-  /// Must not be called again after `ended`.
-  step advance(const node_state& state, const replicated_state& progress);
+  /// Returns false once the backup has ended. It must then not be called again.
+  bool advance(const node_state& state, const replicated_state& progress);
   /// Whether `advance` would do more than wait.
   bool is_ready() const { return sink_->has_room() || has_failed(); }
   bool has_failed() const { return sink_->has_failed(); }
