@@ -193,8 +193,15 @@ void node_router::give_up(std::vector<failed_request>& failures) {
   for (auto& [ticket, waiting, result] : failures) {
     if (!conditions_.conflict.empty()) // that has held the request back
       result.value = "timed out: " + conditions_.conflict;
+    if (waiting && !waiting->claim())
+      continue;
+    if (is_message_recorded()) {
+      const auto* const doubt = result.outcome == outcome::unknown ? "; it may still take effect" : "";
+      record_output("caller", send_reply{client_fail{make_request_id(host_.self, settings_.session, ticket),
+                                                     result.value + doubt}});
+    }
     if (waiting)
-      waiting->answer(std::move(result));
+      waiting->deliver(std::move(result));
     else
       send(actors_->supervisor, admin_failed{ticket, std::move(result)});
   }

@@ -267,8 +267,10 @@ std::string describe_outcome(const trace::timeline& timeline, const trace::reque
   const auto& last = asked->decisive();
   if (asked->outcome() == trace::answer::none)
     return last.reply ? "the reply has not reached the client" : "the request was never answered";
-  return fmt::format("the request was {}{}{}",
-                     last.answer == trace::answer::redirected ? "redirected to " : "rejected: ",
+  return fmt::format("the request {}{}{}",
+                     last.answer == trace::answer::redirected ? "was redirected to "
+                     : timeline.has_nodes()                   ? "has failed: "
+                                                              : "was rejected: ",
                      printable(last.text, max_description_bytes),
                      last.sending || timeline.has_nodes()
                          ? ""

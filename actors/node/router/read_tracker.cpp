@@ -57,22 +57,22 @@ read_tracker::output read_tracker::poll(instant now, bool may_begin) {
   for (; may_begin && !indexed_.empty() && running_.size() < window_requests && running_bytes_ < window_bytes;
        indexed_.pop_front()) {
     const auto& read = due.reads.emplace_back(std::move(indexed_.front())).request;
-    running_.push_back({read.caller, read.deadline, read.command.total_bytes()});
+    running_.push_back({read.ticket, read.caller, read.deadline, read.command.total_bytes()});
     running_bytes_ += running_.back().bytes;
   }
   return due;
 }
 
 void read_tracker::expire(instant now, std::vector<failed_request>& failures) {
-  const auto fail = [&](caller_ptr& waiting, const char* reason) {
-    failures.push_back({0, std::move(waiting), {outcome::no_effect, reason}});
+  const auto fail = [&](auto& read, const char* reason) {
+    failures.push_back({read.ticket, std::move(read.caller), {outcome::no_effect, reason}});
   };
   for (; timed_out_ < running_.size() && running_[timed_out_].deadline <= now; ++timed_out_)
-    fail(running_[timed_out_].caller, late_read_reason);
+    fail(running_[timed_out_], late_read_reason);
   for (; !indexed_.empty() && indexed_.front().request.deadline <= now; indexed_.pop_front())
-    fail(indexed_.front().request.caller, late_read_reason);
+    fail(indexed_.front().request, late_read_reason);
   for (; !unindexed_.empty() && unindexed_.front().deadline <= now; unindexed_.pop_front())
-    fail(unindexed_.front().caller, timeout_reason(leader_));
+    fail(unindexed_.front(), timeout_reason(leader_));
 }
 
 instant read_tracker::next_deadline() const {

@@ -49,6 +49,7 @@ class read_tracker {
 
  private:
   struct running_read {
+    request_ticket ticket;
     caller_ptr caller; ///< null once it has timed out
     instant deadline;
     std::size_t bytes;

@@ -64,6 +64,32 @@ void check_cause(
 
 } // namespace
 
+TEST_CASE("delays: the trace has the reply with which a node gives a request up") {
+  const temp_directory directory;
+  std::vector<std::string> mids;
+  {
+    testkit::test_cluster cluster({.trace_file = directory / "trace"});
+    const auto leader = cluster.elect();
+    cluster.run_for(1s);
+    for (const auto id : cluster.ids())
+      if (id != leader)
+        cluster.crash(id);
+    scene alone{cluster, leader, {}, {}, leader};
+    for (const auto* const name : {"SET", "GET"})
+      mids.push_back(alone.submit(name).mid);
+    cluster.run_for(11s);
+  }
+  const trace::timeline run({trace::read(file_contents(directory / "trace"))});
+  const trace::request_list all(run);
+  for (const auto& mid : mids) {
+    const auto* const request = all.find("", mid);
+    REQUIRE((request && request->outcome() == trace::answer::failed));
+    CHECK(std::abs(request->latency() - duration(10s).count()) < 1'000'000);
+    CHECK(request->decisive().text.starts_with("timed out: "));
+    CHECK(request->decisive().text.ends_with("may still take effect") == (mid == mids.front()));
+  }
+}
+
 TEST_CASE("delays: a slow apply, and a slow read") {
   check_cause("state_machine", [](scene& in) {
     in.cluster.set_call_times(in.at, {.apply = 800ms});
