@@ -67,7 +67,7 @@ class perfetto_writer {
   std::int64_t start_time_;
   std::ostream& out_;
   std::string text_;
-  std::unique_ptr<trace::exporter> exporter_ = trace::to_perfetto(text_);
+  std::unique_ptr<trace::exporter> exporter_ = trace::to_perfetto(text_, start_time_);
   trace::reorder_buffer ordered_{[this](const trace::trace_record& record) { exporter_->add(record); }};
 };
 

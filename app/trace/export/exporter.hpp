@@ -26,7 +26,8 @@ struct export_error : std::runtime_error {
 };
 
 /// Trace Event Format JSON, for Perfetto and chrome://tracing.
-std::unique_ptr<exporter> to_perfetto(std::string& out);
+/// @param origin  the start of the run, in ns, which becomes the time 0
+std::unique_ptr<exporter> to_perfetto(std::string& out, std::int64_t origin);
 /// The client history, as input for `troupe-check history`. Throws export_error.
 std::string to_history(const timeline& run);
 

@@ -105,7 +105,7 @@ std::string quote_json(std::string_view text) {
 
 class perfetto_exporter : public exporter {
  public:
-  explicit perfetto_exporter(std::string& out) : out_(out) {
+  perfetto_exporter(std::string& out, std::int64_t origin) : out_(out), origin_(origin) {
     out_ += "{\"displayTimeUnit\":\"ns\",\"traceEvents\":[";
     name_process(global_pid, "global");
   }
@@ -225,7 +225,7 @@ class perfetto_exporter : public exporter {
   /// Gives the slice a minimum duration and shifts it after its cause and the thread's previous slice.
   /// Handlers take zero virtual time, and timestamps of real processes can be skewed.
   slice layout_slice(slice span, const slice* cause) {
-    auto& busy_until = busy_until_.try_emplace(span.tid, INT64_MIN).first->second;
+    auto& busy_until = busy_until_.try_emplace(span.tid, origin_).first->second;
     span.begin = std::max({span.begin, busy_until, cause ? cause->begin + 1 : INT64_MIN});
     busy_until = span.end = std::max(span.end, span.begin + min_slice_ns);
     latest_ = std::max(latest_, busy_until);
@@ -241,8 +241,10 @@ class perfetto_exporter : public exporter {
     first_ = false;
   }
 
-  static std::string format_position(const slice& span) {
-    return fmt::format(R"("pid":{},"tid":{},"ts":{})", span.pid, span.tid, micros(span.begin));
+  /// Perfetto drops an event with a negative time, and rounds a large one.
+  std::string format_position(const slice& span) const {
+    return fmt::format(R"("pid":{},"tid":{},"ts":{})", span.pid, span.tid,
+                       micros(std::max(span.begin, origin_) - origin_));
   }
 
   void write_slice(const trace_record& record, const slice& span) {
@@ -328,6 +330,7 @@ class perfetto_exporter : public exporter {
   }
 
   std::string& out_;
+  std::int64_t origin_;
   bool first_ = true;
   std::int64_t latest_ = INT64_MIN / 2;
   std::map<std::string, std::uint64_t> pids_;
@@ -341,6 +344,8 @@ class perfetto_exporter : public exporter {
 
 } // namespace
 
-std::unique_ptr<exporter> to_perfetto(std::string& out) { return std::make_unique<perfetto_exporter>(out); }
+std::unique_ptr<exporter> to_perfetto(std::string& out, std::int64_t origin) {
+  return std::make_unique<perfetto_exporter>(out, origin);
+}
 
 } // namespace troupe::trace

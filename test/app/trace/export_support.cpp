@@ -65,7 +65,7 @@ export_result export_as(target format, const trace::timeline& timeline) {
   if (format == target::history)
     return {trace::to_history(timeline), {}};
   export_result result;
-  const auto exporter = trace::to_perfetto(result.text);
+  const auto exporter = trace::to_perfetto(result.text, timeline.start_time());
   trace::reorder_buffer ordered([&](const trace::trace_record& record) {
     result.records.push_back(record);
     exporter->add(record);

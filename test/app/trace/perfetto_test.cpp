@@ -174,7 +174,8 @@ void check_arrows(const event_index& events, const std::vector<trace::trace_reco
 }
 
 /// Slices keep their recorded times, apart from small shifts that separate simultaneous events.
-void check_timestamps(const event_index& events, const std::vector<trace::trace_record>& records) {
+void check_timestamps(const event_index& events, const std::vector<trace::trace_record>& records,
+                      std::int64_t origin) {
   constexpr std::int64_t max_shift_ns = 2000;
   std::size_t expected = 0;
   for (const auto& record : records) {
@@ -182,7 +183,7 @@ void check_timestamps(const event_index& events, const std::vector<trace::trace_
       continue;
     ++expected;
     const auto& event = *events.by_record.at(record.id);
-    const auto shift = ns(event["ts"]) - record.begin;
+    const auto shift = origin + ns(event["ts"]) - record.begin;
     CHECK((shift >= 0 || record.kind == trace::event_kind::network)); // on its way to the simulator
     CHECK(shift <= max_shift_ns);
     CHECK((shift != 0) == event["args"].HasMember("begin_ns"));
@@ -239,7 +240,7 @@ TEST_CASE("perfetto: slices, flows, counters and metadata match the trace") {
     check_nesting(events);
     check_gaps(document);
     check_arrows(events, out.records);
-    check_timestamps(events, out.records);
+    check_timestamps(events, out.records, run.timeline.start_time());
     check_counters(events, out.records);
     const auto notes = std::count_if(out.records.begin(), out.records.end(), [](const auto& record) {
       return record.kind == trace::event_kind::note && record.event != "end";
@@ -259,7 +260,7 @@ TEST_CASE("perfetto: a message of a virtual run is in flight until it arrives") 
       if (record.from != "transport" || !cause || cause->outcome != "sent")
         continue;
       const auto& flight = *events.by_record.at(cause->id);
-      const auto early_ns = record.sent - ns(flight["ts"]) - ns(flight["dur"]);
+      const auto early_ns = record.sent - run.timeline.start_time() - ns(flight["ts"]) - ns(flight["dur"]);
       ++delivered;
       exact += std::abs(early_ns) <= 1 ? 1U : 0U;
     }
@@ -269,6 +270,29 @@ TEST_CASE("perfetto: a message of a virtual run is in flight until it arrives") 
     };
     CHECK(std::ranges::count_if(run.timeline.records(), is_instant) == 0);
   }
+}
+
+TEST_CASE("perfetto: times count from the start of the run, whatever its clock has shown") {
+  const auto& run = traced_runs().front().timeline;
+  const auto times_with = [&](std::int64_t offset) {
+    auto file = run.files().front();
+    file.start_time += offset;
+    file.records = run.records();
+    for (auto& record : file.records)
+      for (auto* const time : {&record.sent, &record.begin, &record.end})
+        *time += offset;
+    const auto document = parse_json(export_as(target::perfetto, trace::timeline({file})).text);
+    std::vector<std::int64_t> times;
+    for (const auto& event : document["traceEvents"].GetArray())
+      if (event.HasMember("ts"))
+        times.push_back(ns(event["ts"]));
+    return times;
+  };
+  const auto expected = times_with(0);
+  REQUIRE(expected.size() > 100);
+  constexpr std::int64_t year = 365LL * 24 * 3600 * 1'000'000'000;
+  CHECK((times_with(year) == expected));
+  CHECK((times_with(-year) == expected));
 }
 
 TEST_CASE("perfetto: shows crashes and roles, with processes in order") {
