@@ -348,7 +348,7 @@ void add_stats(CLI::App& app, exit_status& status) {
   options->input.add_options(*command);
   command->add_flag("--json", options->json, "Print JSON");
   command->callback([options, &status] {
-    const auto timeline = options->input.read();
+    const auto& timeline = options->input.read();
     auto stats = compute_stats(timeline);
     if (!options->json)
       print_member_names(timeline);

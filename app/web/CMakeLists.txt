@@ -9,4 +9,4 @@ troupe_library(troupe_web
     report/tables.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/viewer.cpp
   PUBLIC troupe_trace
-  PRIVATE troupe_trace_check ZLIB::ZLIB)
+  PRIVATE troupe_trace_check troupe_isal)

@@ -2,7 +2,9 @@
 
 #include "protocol/invariant.hpp"
 
-#include <zlib.h>
+#include <isa-l/igzip_lib.h>
+#include <limits>
+#include <memory>
 
 namespace troupe::web {
 
@@ -27,12 +29,23 @@ std::int64_t string_table::intern(std::string_view text) {
 }
 
 std::string zlib_compress(std::string_view bytes) {
-  auto size = compressBound(bytes.size());
-  std::string out(size, '\0');
-  const auto status = compress2(reinterpret_cast<Bytef*>(out.data()), &size,
-                                reinterpret_cast<const Bytef*>(bytes.data()), bytes.size(), Z_BEST_SPEED);
-  require(status == Z_OK, "zlib cannot deflate {} bytes: {}", bytes.size(), status);
-  out.resize(size);
+  constexpr std::size_t max_overhead = 1024; // of the headers, besides 5 bytes for each 64 KiB
+  std::string out(bytes.size() + bytes.size() / 1024 + max_overhead, '\0');
+  require(out.size() <= std::numeric_limits<std::uint32_t>::max(), "a part of the page exceeds 4 GiB");
+  std::vector<std::uint8_t> memory(ISAL_DEF_LVL1_DEFAULT);
+  const auto stream = std::make_unique<isal_zstream>();
+  isal_deflate_stateless_init(stream.get());
+  stream->gzip_flag = IGZIP_ZLIB;
+  stream->level = 1;
+  stream->level_buf = memory.data();
+  stream->level_buf_size = static_cast<std::uint32_t>(memory.size());
+  stream->next_in = reinterpret_cast<std::uint8_t*>(const_cast<char*>(bytes.data())); // NOLINT(*-const-cast)
+  stream->avail_in = static_cast<std::uint32_t>(bytes.size());
+  stream->next_out = reinterpret_cast<std::uint8_t*>(out.data());
+  stream->avail_out = static_cast<std::uint32_t>(out.size());
+  const auto status = isal_deflate_stateless(stream.get());
+  require(status == COMP_OK, "ISA-L cannot deflate {} bytes: {}", bytes.size(), status);
+  out.resize(stream->total_out);
   return out;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <fmt/format.h>
 #include <map>
+#include <utility>
 
 namespace troupe::trace {
 
@@ -38,6 +39,20 @@ struct replica_state : role_snapshot {
   std::size_t committed_before = 0;           ///< number of committed entries when it became leader
 };
 
+/// The followers mostly handle the same entries one after another, which are then parsed once.
+class entry_parser {
+ public:
+  const value& parse(symbol content) {
+    if (std::exchange(last_, content) != content)
+      parsed_ = parse_without_payloads(content);
+    return parsed_;
+  }
+
+ private:
+  symbol last_;
+  value parsed_;
+};
+
 class invariant_checker {
  public:
   std::optional<violation> run(const timeline& timeline) {
@@ -71,9 +86,9 @@ class invariant_checker {
     if (!record.raft.empty())
       on_state_change(record, parse(record.raft));
     if (record.type == "write" && record.to == "log_store")
-      on_write(record, parse_without_payloads(record.content)["update"]);
+      on_write(record, writes_.parse(record.content)["update"]);
     if (record.type == "committed" && record.to == "router")
-      on_commit(record, parse_without_payloads(record.content)["entries"]);
+      on_commit(record, commits_.parse(record.content)["entries"]);
     if (record.type == "install_snapshot" && record.to == "router")
       states_[record.replica].applied = parse(record.content)["snapshot"]["last_index"].number();
   }
@@ -267,6 +282,7 @@ class invariant_checker {
     }
   }
 
+  entry_parser writes_, commits_;
   std::optional<violation> violation_;
   std::map<std::string, replica_state> states_;
   std::map<std::uint64_t, const trace_record*> leaders_;                  ///< by term
