@@ -456,6 +456,13 @@ TEST_CASE("the example for Gradescope turns a diagnosis into feedback, without s
   };
   std::filesystem::create_directory(dir / "submission");
   CHECK(contains(grade(), "no program"));
+  if (contains(run_printed(dir, "command -v make").out, "make")) {
+    for (const std::string name : {"Makefile", "makefile", "GNUmakefile"}) {
+      dir.write("submission/" + name, "all:\n\t@echo built by " + name + " >&2\n");
+      CHECK(contains(grade(), "built by " + name));
+      std::filesystem::remove(dir / ("submission/" + name));
+    }
+  }
   dir.write("submission/3700kvstore", file_contents(TROUPE_TEST_DIR "/../docs/examples/flaky/replica.py"));
   const auto results = grade();
   CHECK_MESSAGE(contains(results, "ack-before-majority at 3700kvstore:"), results);
