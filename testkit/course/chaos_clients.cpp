@@ -83,7 +83,9 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
     hints_[plan.client] = no_replica; // the last attempt has timed out
   const bool gives_up =
       request.awaits_reply ? timers_.size() > max_open_requests : request.attempts >= max_attempts;
-  if (alive.empty() || (gives_up && !request.is_final)) {
+  const auto client =
+      alive.empty() || (gives_up && !request.is_final) ? no_replica : choose_client_id(plan.client);
+  if (client == no_replica) {
     schedule(index, never);
     return std::nullopt;
   }
@@ -91,7 +93,7 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
   const auto to = request.only_to ? *request.only_to : choose_replica(request, alive, rng);
   const bool is_maelstrom = config_.format == message_format::maelstrom;
   auto& operation = history_.emplace_back();
-  operation.client = to_string(client_id(plan.client));
+  operation.client = to_string(client);
   operation.id = std::to_string(maelstrom::init_id + history_.size());
   if (!is_maelstrom)
     operation.id = fmt::format("M{:0>7}", operation.id);
@@ -103,12 +105,23 @@ std::optional<outgoing_request> chaos_clients::send_due(const std::vector<replic
     operation.expected = keys_[plan.key].last_seen.value_or("0");
   operation.call_time = now.since_start.count();
   log_.stats.retries += request.attempts > 0 ? 1 : 0;
-  attempts_[operation.id] = {index, ++request.attempts, history_.size() - 1};
+  attempts_[operation.id] = {index, ++request.attempts, history_.size() - 1, client};
   request.awaits_reply = true;
   if (plan.kind != operation_kind::get && !request.is_final && !request.only_to)
     check_for_stall(now);
   schedule(index, request.only_to ? never : now + reply_timeout);
-  return outgoing_request{to, encode(operation, client_id(plan.client), to), client_id(plan.client)};
+  return outgoing_request{to, encode(operation, client, to), client};
+}
+
+/// A node of Maelstrom may forget a client's request once it sees the next. So an id is used again only when
+/// its request has been answered. Returns `no_replica` if none is left.
+replica_id chaos_clients::choose_client_id(std::size_t client) {
+  if (config_.format != message_format::maelstrom)
+    return client_id(client);
+  for (auto index = client; index < max_client_ids; index += client_count)
+    if (waiting_ids_.insert(client_id(index)).second)
+      return client_id(index);
+  return no_replica;
 }
 
 replica_id chaos_clients::choose_replica(const request_state& request, const std::vector<replica_id>& alive,
@@ -132,7 +145,7 @@ std::string chaos_clients::encode(const history::operation& operation, replica_i
 std::optional<outgoing_request> chaos_clients::receive(const json::envelope& message, replica_id from,
                                                        const std::vector<replica_id>&, instant now) {
   const auto found = message.mid ? attempts_.find(*message.mid) : attempts_.end();
-  if (found == attempts_.end() || client_id(requests_[found->second.request].plan.client) != message.dst) {
+  if (found == attempts_.end() || found->second.client != message.dst) {
     log_.reject(from, replica_error::unknown_mid,
                 fmt::format("{} to {} for the request {}, which that client has not sent", message.type,
                             to_string(message.dst), quote(message.mid.value_or(""))),
@@ -141,17 +154,25 @@ std::optional<outgoing_request> chaos_clients::receive(const json::envelope& mes
   }
   auto& attempt = found->second;
   auto& operation = history_[attempt.operation];
-  if (operation.completion == history::completion::ok) {
+  const bool is_maelstrom = config_.format == message_format::maelstrom;
+  if (is_maelstrom ? attempt.answered_by != no_replica : operation.completion == history::completion::ok) {
     ++log_.stats.duplicates;
     return std::nullopt;
   }
+  if (const auto type = maelstrom::request_type(operation.kind);
+      is_maelstrom && message.type != "error" && message.type != type + "_ok") {
+    log_.reject(
+        from, replica_error::invalid_message,
+        fmt::format("a {0} was answered with {1}, not with {0}_ok or error", type, quote(message.type)), now);
+    return std::nullopt;
+  }
+  waiting_ids_.erase(attempt.client);
   auto& latencies = log_.stats.latencies;
   (operation.kind == operation_kind::get ? latencies.gets : latencies.puts)
       .push_back(now.since_start - duration(operation.call_time));
   const bool is_answered = complete(operation, message, now);
   // Maelstrom's nodes forward requests, so a client stays with a node for as long as it is served.
-  const bool is_maelstrom = config_.format == message_format::maelstrom;
-  hints_[message.dst.value - first_client] = is_maelstrom && is_answered ? from : message.leader;
+  hints_[client_index(message.dst)] = is_maelstrom && is_answered ? from : message.leader;
   attempt.answered_by = from;
   if (is_answered)
     on_answered(attempt.request, operation, now);

@@ -57,6 +57,7 @@ class chaos_clients : public client_pool {
     std::size_t request = 0;
     std::uint64_t number = 0;  ///< within the request, from 1
     std::size_t operation = 0; ///< index in the history
+    replica_id client = no_replica;
     replica_id answered_by = no_replica;
   };
   struct key_state {
@@ -68,6 +69,7 @@ class chaos_clients : public client_pool {
   bool skips(const planned_request& request);
   void add(request_state request, instant due);
   void schedule(std::size_t request, instant due);
+  replica_id choose_client_id(std::size_t client);
   replica_id choose_replica(const request_state& request, const std::vector<replica_id>& alive,
                             random_source& rng) const;
   std::string encode(const history::operation& operation, replica_id client, replica_id to) const;
@@ -82,6 +84,7 @@ class chaos_clients : public client_pool {
   std::uint64_t seed_;
   run_log& log_;
   std::array<replica_id, client_count> hints_; ///< the replica that each client asks
+  std::set<replica_id> waiting_ids_;           ///< Maelstrom's clients that have a request open
   std::map<std::string, key_state> keys_;
   std::vector<request_state> requests_;
   std::unordered_map<std::string, attempt_state> attempts_; ///< by MID

@@ -17,8 +17,16 @@ inline constexpr std::uint16_t first_client = 0xC000;
 constexpr replica_id client_id(std::size_t index) {
   return {static_cast<std::uint16_t>(first_client + index)};
 }
+/// A client of Maelstrom has one request open, so each client of a workload has many ids there: its own
+/// index, plus the multiples of `client_count`.
+inline constexpr std::size_t max_client_ids = 2'000 * client_count;
+
 constexpr bool is_client(replica_id id) {
-  return id.value >= first_client && id.value < first_client + client_count;
+  return id.value >= first_client && id.value < first_client + max_client_ids;
+}
+/// The index of the workload's client that uses this id.
+constexpr std::size_t client_index(replica_id id) {
+  return static_cast<std::size_t>(id.value - first_client) % client_count;
 }
 
 /// The random choices for one attempt of the request that is planned for `time`. They stay the same when

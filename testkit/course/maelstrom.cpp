@@ -25,30 +25,69 @@ std::optional<std::uint64_t> parse_number(std::string_view text) {
 
 std::optional<replica_id> id_of(std::string_view name) {
   const auto number = name.empty() ? std::nullopt : parse_number(name.substr(1));
-  if (number && name[0] == 'c' && *number < client_count)
+  if (number && name[0] == 'c' && *number < max_client_ids)
     return client_id(*number);
   if (number && name[0] == 'n' && *number < first_client)
     return replica_id{static_cast<std::uint16_t>(*number)};
   return std::nullopt;
 }
 
-/// A string or a number as text. Some languages have only floating-point numbers, so 7.0 is "7".
-std::optional<std::string> scalar(const json::json_value& object, const char* name) {
+const json::json_value* find(const json::json_value& object, const char* name) {
   const auto found = object.FindMember(name);
-  if (found == object.MemberEnd())
-    return std::nullopt;
-  const auto& value = found->value;
-  if (value.IsString())
-    return std::string(value.GetString(), value.GetStringLength());
-  return value.IsNumber() ? std::optional(fmt::format("{:.17g}", value.GetDouble())) : std::nullopt;
+  return found == object.MemberEnd() ? nullptr : &found->value;
 }
 
-void read_reply(const json::json_value& body, json::envelope& message) {
+std::optional<std::string> string_in(const json::json_value& object, const char* name) {
+  const auto* const value = find(object, name);
+  return value && value->IsString() ? std::optional(std::string(value->GetString(), value->GetStringLength()))
+                                    : std::nullopt;
+}
+
+/// For Maelstrom, neither "7" nor 7.0 equals 7.
+std::optional<std::string> integer_in(const json::json_value& object, const char* name) {
+  const auto* const value = find(object, name);
+  return value && value->IsInt64() ? std::optional(std::to_string(value->GetInt64())) : std::nullopt;
+}
+
+/// Returns an error, or an empty string. So do the next two functions.
+std::string check_members(const json::json_value& object, std::string_view owner,
+                          std::initializer_list<std::string_view> allowed) {
+  for (const auto& member : object.GetObject())
+    if (const std::string_view name(member.name.GetString(), member.name.GetStringLength());
+        std::ranges::find(allowed, name) == allowed.end())
+      return fmt::format("Maelstrom allows no member {} in {}", quote(name), owner);
+  return {};
+}
+
+std::string read_address(const json::json_value& message, const char* name, std::size_t nodes,
+                         replica_id& id) {
+  const auto text = string_in(message, name);
+  if (!text)
+    return fmt::format("{} is {}", name, message.HasMember(name) ? "not a string" : "missing");
+  const auto found = id_of(*text);
+  if (!found || (!is_client(*found) && found->value >= nodes))
+    return fmt::format("{} {} is neither a node nor a client", name, quote(*text));
+  id = *found;
+  return {};
+}
+
+std::string read_reply(const json::json_value& body, json::envelope& message) {
   message.kind = message.type == "error" ? json::message_kind::fail : json::message_kind::ok;
-  message.mid = scalar(body, "in_reply_to");
-  message.value = scalar(body, "value");
-  if (const auto code = parse_number(scalar(body, "code").value_or("")))
-    message.error_code = static_cast<std::int64_t>(*code);
+  message.mid = integer_in(body, "in_reply_to");
+  if (!message.mid)
+    return "a reply needs the integer in_reply_to";
+  if (const auto* const code = find(body, "code"); code && code->IsInt64())
+    message.error_code = code->GetInt64();
+  if (message.type != "read_ok" && message.type != "write_ok" && message.type != "cas_ok")
+    return {};
+  if (body.HasMember("msg_id") && !integer_in(body, "msg_id"))
+    return "msg_id is not an integer";
+  if (message.type != "read_ok")
+    return check_members(body, message.type, {"type", "in_reply_to", "msg_id"});
+  message.value = integer_in(body, "value");
+  if (const auto* const value = find(body, "value"); !value || (!message.value && !value->IsNull()))
+    return "read_ok needs the value as it was written, which is an integer";
+  return check_members(body, message.type, {"type", "in_reply_to", "msg_id", "value"});
 }
 
 void write_scalar(json::json_writer& out, std::string_view name, const std::string& text) {
@@ -73,7 +112,7 @@ std::string write_message(replica_id from, replica_id to, Fill fill_body) {
 
 } // namespace
 
-std::optional<json::envelope> parse(std::string_view line, std::string& error) {
+std::optional<json::envelope> parse(std::string_view line, std::size_t nodes, std::string& error) {
   json::json_document document;
   // Parse iteratively, so that deep nesting cannot overflow the stack.
   document.Parse<rapidjson::kParseIterativeFlag>(line.data(), line.size());
@@ -86,19 +125,22 @@ std::optional<json::envelope> parse(std::string_view line, std::string& error) {
     error = "body is missing";
     return std::nullopt;
   }
-  const auto dest = scalar(document, "dest");
-  const auto to = dest ? id_of(*dest) : std::nullopt;
-  if (!to) {
-    error = dest ? fmt::format("dest {} is neither a node nor a client", quote(*dest)) : "dest is missing";
-    return std::nullopt;
-  }
   json::envelope message;
-  message.dst = *to;
   message.leader = no_replica;
-  message.type = scalar(body->value, "type").value_or("(no type)");
-  if (is_client(*to))
-    read_reply(body->value, message);
-  return message;
+  message.type = string_in(body->value, "type").value_or("(no type)");
+  error = read_address(document, "dest", nodes, message.dst);
+  if (error.empty())
+    error = read_address(document, "src", nodes, message.src);
+  if (error.empty())
+    error = check_members(document, "a message", {"src", "dest", "body", "id"});
+  if (error.empty() && is_client(message.dst))
+    error = read_reply(body->value, message);
+  return error.empty() ? std::optional(std::move(message)) : std::nullopt;
+}
+
+std::string request_type(history::operation_kind kind) {
+  using enum history::operation_kind;
+  return kind == put ? "write" : kind == cas ? "cas" : "read";
 }
 
 std::string write_init(replica_id node, std::size_t nodes) {
@@ -118,7 +160,7 @@ std::string write_request(replica_id client, replica_id node, std::uint64_t msg_
   const bool is_put = operation.kind == history::operation_kind::put;
   const bool is_cas = operation.kind == history::operation_kind::cas;
   return write_message(client, node, [&](json::json_writer& body) {
-    body.member("type", is_put ? "write" : is_cas ? "cas" : "read");
+    body.member("type", request_type(operation.kind));
     body.member("msg_id", msg_id);
     write_scalar(body, "key", operation.key);
     if (is_cas)

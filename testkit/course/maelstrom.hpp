@@ -17,9 +17,11 @@ namespace troupe::course::maelstrom {
 inline constexpr std::uint64_t init_id = 1;
 
 /// Parses one line of a node's output. A message to a client has the kind `fail` if it is an error, and `ok`
-/// otherwise; its `mid` is `in_reply_to`. `leader` is never set. On invalid input, returns nullopt and stores
-/// a one-line message in `error`.
-std::optional<json::envelope> parse(std::string_view line, std::string& error);
+/// otherwise; its `mid` is `in_reply_to`. `leader` is never set. If Maelstrom would not accept the line,
+/// returns nullopt and stores a one-line message in `error`.
+std::optional<json::envelope> parse(std::string_view line, std::size_t nodes, std::string& error);
+/// The type of the request for a get, put or cas. That of its reply has the suffix `_ok`.
+std::string request_type(history::operation_kind kind);
 
 std::string write_init(replica_id node, std::size_t nodes);
 /// Encodes a get, put or cas. Keys and values that consist of digits are sent as numbers.

@@ -191,7 +191,8 @@ void simulation::receive(replica_id from, std::string_view bytes, instant now, a
 std::optional<json::envelope> simulation::parse(peer_info& sender, std::string_view bytes, instant now) {
   const bool is_maelstrom = scenario_.format == message_format::maelstrom;
   std::string error;
-  auto message = is_maelstrom ? maelstrom::parse(bytes, error) : json::parse_envelope(bytes, error);
+  auto message =
+      is_maelstrom ? maelstrom::parse(bytes, peers_.size(), error) : json::parse_envelope(bytes, error);
   if (!message) {
     if (scenario_.transport == json::transport_kind::seqpacket && bytes.size() == socket_read_bytes)
       error = "too long for the transport seqpacket, which cuts a message at 16,384 bytes";
@@ -215,10 +216,11 @@ bool simulation::is_greeting(peer_info& sender, const json::envelope& message, i
   }
   if (scenario_.format != message_format::maelstrom || message.mid != std::to_string(maelstrom::init_id))
     return false;
-  if (message.kind == json::message_kind::ok)
+  if (message.type == "init_ok")
     sender.is_started = true;
   else
-    log_.reject(sender.id, replica_error::no_hello, "init was answered with an error", now);
+    log_.reject(sender.id, replica_error::no_hello,
+                fmt::format("init was answered with {}, not with init_ok", quote(message.type)), now);
   return true;
 }
 
@@ -260,7 +262,8 @@ void simulation::dispatch(peer_info& sender, const json::envelope& message, std:
         forward(sender, receiver, message, bytes, now, actions);
   } else if (auto* receiver = find(message.dst)) {
     forward(sender, *receiver, message, bytes, now, actions);
-  } else if (!is_client(message.dst)) {
+  } else if (!is_client(message.dst) ||
+             (scenario_.format == message_format::course && message.dst >= client_id(client_count))) {
     log_.reject(sender.id, replica_error::unknown_destination,
                 fmt::format("{} to {}", message.type, to_string(message.dst)), now);
   } else if (message.kind == json::message_kind::hello || message.kind == json::message_kind::other) {

@@ -67,7 +67,7 @@ std::optional<std::uint64_t> count_in(const json_node& node) {
   return node.IsUint64() ? std::optional(node.GetUint64()) : std::nullopt;
 }
 
-/// A null counts as missing. As for the clients in testkit/course/maelstrom.cpp, 7.0 is "7".
+/// A null counts as missing, and 7.0 is "7".
 std::optional<std::string> member_text(const json_node& object, const char* name) {
   const auto found = object.FindMember(name);
   if (found == object.MemberEnd() || found->value.IsNull())
@@ -137,8 +137,8 @@ message_fields read_maelstrom_fields(const json_node& body) {
   fields.value = member_text(body, type == "cas" ? "to" : "value");
   if (type == "cas")
     fields.expected = member_text(body, "from");
-  if (type == "error")
-    fields.error = parse_count(member_text(body, "code").value_or(""));
+  if (type == "error" && body.HasMember("code") && body["code"].IsUint64())
+    fields.error = body["code"].GetUint64();
   return fields;
 }
 

@@ -279,7 +279,7 @@ TEST_CASE("Maelstrom's errors 0 and 13 leave a write open, and its definite erro
     return run_maelstrom({put(1s, 0), put(2s, 0)},
                          [&](const std::string& type, const rapidjson::Value& body) {
                            if (type == "read")
-                             return fmt::format(R"("type":"read_ok","value":{}.0)", value);
+                             return fmt::format(R"("type":"read_ok","value":{})", value);
                            value = body["value"].GetInt();
                            return ++writes == 1 ? std::string(R"("type":"write_ok")")
                                                 : fmt::format(R"("type":"error","code":{})", code);
@@ -298,8 +298,9 @@ TEST_CASE("a Maelstrom node must not refuse a cas that matches, or lose a key") 
                          [&](const std::string& type, const rapidjson::Value& body) {
                            if (type == "write" || (type == "cas" && reply == R"("type":"cas_ok")"))
                              value = body[type == "cas" ? "to" : "value"].GetInt();
-                           return type == "cas" ? reply
-                                                : fmt::format(R"("type":"{}_ok","value":{})", type, value);
+                           return type == "cas"     ? reply
+                                  : type == "write" ? R"("type":"write_ok")"
+                                                    : fmt::format(R"("type":"read_ok","value":{})", value);
                          });
   };
   CHECK(answer_cas_with(R"("type":"cas_ok")") == "none");
@@ -310,7 +311,7 @@ TEST_CASE("a Maelstrom node must not refuse a cas that matches, or lose a key") 
 TEST_CASE("invalid output of a Maelstrom node gets an error that says what is wrong") {
   const auto error_of = [](const std::string& line) {
     std::string error;
-    CHECK_FALSE(maelstrom::parse(line, error));
+    CHECK_FALSE(maelstrom::parse(line, 3, error));
     return error;
   };
   CHECK(error_of("became leader") == "not a JSON object (a node must log to standard error)");
@@ -318,6 +319,59 @@ TEST_CASE("invalid output of a Maelstrom node gets an error that says what is wr
   CHECK(error_of(R"({"dest":"n1","body":3})") == "body is missing");
   CHECK(error_of(R"({"body":{}})") == "dest is missing");
   CHECK(error_of(R"({"dest":"lin-kv","body":{}})") == R"(dest "lin-kv" is neither a node nor a client)");
+  CHECK(error_of(R"({"dest":"n1","body":{}})") == "src is missing");
+  CHECK(error_of(R"({"src":1,"dest":"n1","body":{}})") == "src is not a string");
+  CHECK(error_of(R"({"src":"n3","dest":"n1","body":{}})") == R"(src "n3" is neither a node nor a client)");
+  CHECK(error_of(R"({"src":"n0","dest":"n1","type":"x","body":{}})").ends_with(R"("type" in a message)"));
+  const auto reply = [&](const std::string& members) {
+    return error_of(R"({"src":"n0","dest":"c1","body":{)" + members + "}}");
+  };
+  for (const std::string id : {R"("2")", "2.0", "null"})
+    CHECK(reply(R"("type":"write_ok","in_reply_to":)" + id) == "a reply needs the integer in_reply_to");
+  for (const std::string value : {R"(,"value":"7")", R"(,"value":7.0)", ""})
+    CHECK(reply(R"("type":"read_ok","in_reply_to":2)" + value).starts_with("read_ok needs the value"));
+  CHECK(reply(R"("type":"write_ok","in_reply_to":2,"value":7)").ends_with(R"("value" in write_ok)"));
+  CHECK(reply(R"("type":"cas_ok","in_reply_to":2,"msg_id":"1")") == "msg_id is not an integer");
+}
+
+TEST_CASE("a Maelstrom node must answer with the type that belongs to the request") {
+  for (const std::string type : {"ok", "cas_ok", "write"})
+    CHECK(run_maelstrom({put(1s, 0)}, [&](const auto&, const auto&) { return R"("type":")" + type + '"'; }) ==
+          "protocol error");
+}
+
+TEST_CASE("a client of Maelstrom has one request open, and takes only the first reply to it") {
+  auto config = checked({put(1s, 0), put(1s, 0), put(1s, 0), put(3s, 0)});
+  config.format = message_format::maelstrom;
+  scripted_cluster cluster(config);
+  std::set<std::string> waiting;
+  std::map<int, int> values;
+  const auto& stats = cluster.run([&](const deliver& delivery) {
+    rapidjson::Document request;
+    request.Parse(delivery.bytes.c_str());
+    const auto& body = request["body"];
+    const std::string client = request["src"].GetString(), type = body["type"].GetString();
+    const auto reply = [&](const std::string& fields) {
+      cluster.send(delivery.to, fmt::format(R"({{"src":"n0","dest":"{}","body":{{{},"in_reply_to":{}}}}})",
+                                            client, fields, body["msg_id"].GetInt()));
+    };
+    if (type == "init")
+      return reply(R"("type":"init_ok")");
+    CHECK_FALSE(waiting.contains(client));
+    if (waiting.size() < 3) {
+      waiting.insert(client);
+    } else if (type == "write") {
+      values[body["key"].GetInt()] = body["value"].GetInt();
+      reply(R"("type":"write_ok")");
+    } else if (values.emplace(-1, 0).second) {
+      reply(R"("type":"error","code":11)");
+      reply(R"("type":"read_ok","value":1)");
+    } else {
+      reply(fmt::format(R"("type":"read_ok","value":{})", values.at(body["key"].GetInt())));
+    }
+  });
+  CHECK(failure_of(stats) == "none");
+  CHECK(stats.duplicates == 1);
 }
 
 TEST_CASE("the file of a replayable run repeats its deliveries") {

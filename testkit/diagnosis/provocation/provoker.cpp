@@ -184,8 +184,9 @@ void provoker::on_peer_message(course::deliver sent) {
 
 void provoker::on_client_reply(const json::envelope& reply, instant now) {
   if (reply.kind == json::message_kind::ok) {
-    is_answered_ |= awaited_.contains(reply.dst);
-    has_idle_key_ |= reply.dst == course::client_id(idle_client);
+    const auto client = course::client_index(reply.dst);
+    is_answered_ |= awaited_.contains(course::client_id(client));
+    has_idle_key_ |= client == idle_client;
   }
   advance(now);
 }
