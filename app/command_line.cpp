@@ -1,11 +1,13 @@
 #include "app/command_line.hpp"
 
 #include "app/version.hpp"
+#include "protocol/quote.hpp"
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <charconv>
+#include <climits>
 #include <csignal>
 #include <cstdint>
 #include <cstdio>
@@ -165,34 +167,7 @@ bool stat_path(const std::string& path, struct stat& info) {
   return (path == "-" ? ::fstat(STDIN_FILENO, &info) : ::stat(path.c_str(), &info)) == 0;
 }
 
-struct file_closer {
-  void operator()(std::FILE* file) const {
-    if (file != stdin)
-      std::fclose(file);
-  }
-};
-
-constexpr std::size_t read_chunk_bytes = std::size_t{1} << 20U;
-
 } // namespace
-
-std::string read_file(const std::string& path) {
-  const std::unique_ptr<std::FILE, file_closer> file(path == "-" ? stdin : std::fopen(path.c_str(), "rb"));
-  if (!file)
-    throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
-  std::string text;
-  for (std::size_t size = 0;;) {
-    text.resize(size + read_chunk_bytes);
-    const auto bytes_read = std::fread(text.data() + size, 1, read_chunk_bytes, file.get());
-    size += bytes_read;
-    if (std::ferror(file.get()) != 0)
-      throw usage_error(fmt::format("{}: {}", path, std::strerror(errno))); // such as EISDIR
-    if (bytes_read == read_chunk_bytes)
-      continue;
-    text.resize(size);
-    return text;
-  }
-}
 
 std::filesystem::path temp_directory_path() {
   std::error_code error;
@@ -276,6 +251,11 @@ std::string running_program;
 
 const std::string& program_name() { return running_program; }
 
+void set_current_input(const std::string& path) {
+  out_of_memory.text = fmt::format("{}: {}{}out of memory\n", running_program, printable(path, PATH_MAX),
+                                   path.empty() ? "" : ": ");
+}
+
 /// Reports a lack of memory before `main`, where CAF 1.x allocates its table of message types.
 [[gnu::constructor(500)]] static void report_early_out_of_memory() {
   std::set_new_handler([] {
@@ -287,7 +267,8 @@ const std::string& program_name() { return running_program; }
 int run_program(const std::string& name, int error_status, const std::function<int()>& run) {
   running_program = name;
   reserve_standard_descriptors();
-  out_of_memory = {fmt::format("{}: out of memory\n", name), error_status};
+  out_of_memory.status = error_status;
+  set_current_input("");
   std::set_new_handler(on_out_of_memory);
   std::signal(SIGXFSZ, SIG_IGN); // fail with EFBIG instead
   std::string reason;

@@ -36,9 +36,6 @@ bool parse_command_line(CLI::App& app, int argc, char** argv);
 /// should run. Its options, environment variables and configuration file do not apply to subcommands.
 bool parse_default_command(CLI::App& app, int argc, char** argv);
 
-/// Reads a whole file; `-` is standard input. Throws usage_error.
-std::string read_file(const std::string& path);
-
 /// The directory for temporary files. If it is missing, throws a usage_error that names the environment
 /// variable responsible.
 std::filesystem::path temp_directory_path();
@@ -53,6 +50,10 @@ void reject_duplicate_outputs(const std::vector<std::string>& outputs);
 /// output, out of memory or an exceeded file size limit, prints a one-line error and exits with
 /// `error_status`.
 int run_program(const std::string& name, int error_status, const std::function<int()>& run);
+
+/// Lets the message of `run_program` for a lack of memory name the file that is being read; empty for none.
+/// Precondition: no other thread is running.
+void set_current_input(const std::string& path);
 
 /// The name that was passed to `run_program`.
 const std::string& program_name();

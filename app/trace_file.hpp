@@ -1,17 +1,17 @@
 #pragma once
 // Opens a trace file, or standard input, without holding its text in memory.
 
+#include "actors/disk/input_file.hpp"
 #include "testkit/trace/reader.hpp"
-
-#include <cstdio>
-#include <memory>
 
 namespace troupe::app {
 
-/// All functions throw usage_error, with the path, if the file cannot be read.
+inline constexpr disk::file_kind trace_text{.name = "a trace", .max_mebibytes = 64, .limits_each_line = true};
+
+/// All functions throw std::runtime_error, with the path, if the file cannot be read.
 class trace_file {
  public:
-  /// Reads the first line.
+  /// Reads the first line that is not blank.
   /// @param path  `-` for standard input
   explicit trace_file(std::string path);
 
@@ -26,10 +26,8 @@ class trace_file {
   trace::recording read();
 
  private:
-  void check_for_error() const;
-
   std::string path_;
-  std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_;
+  disk::input_file file_;
   std::string first_line_;
 };
 

@@ -12,5 +12,8 @@ troupe_library(troupe_disk INSTALL
     retention.cpp
     segment_index.cpp
     snapshot_file.cpp
-  PUBLIC troupe_protocol troupe_trace_recorder
+  PUBLIC troupe_protocol troupe_trace_recorder troupe_input_file
   PRIVATE troupe_isal troupe_zstd)
+
+# Reads the text files that users name.
+troupe_library(troupe_input_file INSTALL SOURCES input_file.cpp PUBLIC fmt::fmt)

@@ -1,5 +1,6 @@
 #include "actors/disk/durable_paths.hpp"
 
+#include "actors/disk/piped_file.hpp"
 #include "actors/disk/recover.hpp"
 
 #include <fcntl.h>
@@ -105,7 +106,10 @@ void new_file::publish() {
 std::unique_ptr<file> open_existing_file(const std::filesystem::path& path) {
   if (::access(path.c_str(), R_OK) != 0)
     throw_errno(path);
-  const auto target = std::filesystem::is_symlink(path) ? std::filesystem::canonical(path) : path;
+  std::error_code error; // /dev/stdin can lead to a file that has no name
+  const auto target = std::filesystem::is_symlink(path) ? std::filesystem::canonical(path, error) : path;
+  if (error || std::filesystem::is_other(target))
+    return std::make_unique<piped_file>(path);
   return posix_file_system(parent_of(target), posix_file_system::access::unlocked).open(target.filename());
 }
 

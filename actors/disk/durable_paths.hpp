@@ -43,7 +43,7 @@ class new_file {
   std::uint64_t size_ = 0, synced_size_ = 0;
 };
 
-/// Opens a regular file for reading.
+/// Opens a regular file or a pipe for reading. What is read of a pipe stays in memory.
 std::unique_ptr<file> open_existing_file(const std::filesystem::path& path);
 
 /// Whether `directory` is absent, or contains only entries that posix_file_system::list() skips.

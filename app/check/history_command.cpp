@@ -1,6 +1,7 @@
 // troupe-check history: checks key-value histories for linearizability and list-append histories for strict
 // serializability.
 
+#include "actors/disk/input_file.hpp"
 #include "app/check/command.hpp"
 #include "app/check/history_report.hpp"
 #include "app/output_file.hpp"
@@ -17,6 +18,8 @@ namespace troupe::check {
 namespace {
 
 constexpr std::size_t mebibyte = std::size_t{1} << 20U;
+
+constexpr disk::file_kind history_text{.name = "a history", .max_mebibytes = 64, .limits_each_line = true};
 
 struct history_options {
   std::vector<std::string> files;
@@ -69,16 +72,18 @@ std::string possible_initial_value(const history::operations& operations,
 checked_file check_history_file(const std::string& path, const history_options& options) {
   checked_file file;
   file.path = path;
+  app::set_current_input(path);
   try {
-    const auto text = app::read_file(path);
+    const auto text = disk::read_file(path, history_text);
     if (text.starts_with(R"({"event":"header")"))
-      throw usage_error(fmt::format("{}: is a trace: check it with `troupe-check trace`, or convert it with "
-                                    "`troupe-trace export --to history`",
-                                    path));
+      throw disk::input_error(
+          fmt::format("{}: is a trace: check it with `troupe-check trace`, or convert it with "
+                      "`troupe-trace export --to history`",
+                      path));
     const std::chrono::nanoseconds time_limit(static_cast<std::int64_t>(options.time_limit_s * 1e9));
     if (options.format == list_append || (options.format == "any" && transactions::is_list_append(text))) {
       if (!options.initial_value.empty())
-        throw usage_error(fmt::format("{}: has lists, to which --initial-value does not apply", path));
+        throw disk::input_error(fmt::format("{}: has lists, to which --initial-value does not apply", path));
       const auto history = transactions::read(text);
       file.operations = history.transactions.size();
       if (std::ranges::count(history.transactions, history::completion::ok,
@@ -103,7 +108,7 @@ checked_file check_history_file(const std::string& path, const history_options& 
   } catch (const history::read_error& error) {
     file.error = error.what();
     file.error_line = error.line;
-  } catch (const usage_error& error) {
+  } catch (const disk::input_error& error) {
     file.error = std::string_view(error.what()).substr(path.size() + 2); // strip "FILE: "
   }
   return file;

@@ -1,5 +1,6 @@
 #include "app/sim/options.hpp"
 
+#include "actors/disk/input_file.hpp"
 #include "app/output_file.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/cluster/chaos/in_order.hpp"
@@ -38,6 +39,9 @@ void check_first_line(const fs::path& path) {
   const auto reject = [&](std::string_view reason) {
     throw usage_error(fmt::format("{}: {}", path.string(), reason));
   };
+  if (start.starts_with(disk::byte_order_mark) || start.starts_with("\xFF\xFE") ||
+      start.starts_with("\xFE\xFF"))
+    reject("the script begins with a byte order mark; save it as UTF-8 without one");
   if (!file.is_open() || start.find('\0') != start.npos) // a binary
     return;
   if (!start.starts_with("#!"))
@@ -136,7 +140,8 @@ void complete_replica_options(const CLI::App& app, options& opts) {
   if (!opts.shrink && app.count("--shrink-time") > 0)
     throw usage_error("--shrink-time requires --shrink");
   if (!opts.protocol_argument.empty())
-    opts.protocol = diagnosis::parse_protocol(app::read_file(opts.protocol_argument), opts.protocol_argument);
+    opts.protocol = diagnosis::parse_protocol(disk::read_file(opts.protocol_argument, {"a protocol file"}),
+                                              opts.protocol_argument);
   if (opts.replication == raft::replication_mode::all_followers) // replica processes inherit it
     ::setenv("TROUPE_REPLICATION", "all", 1);
   else

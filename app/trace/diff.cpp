@@ -2,9 +2,12 @@
 
 #include "app/output_file.hpp"
 #include "app/trace/command.hpp"
+#include "app/trace_file.hpp"
 #include "testkit/check/trace/completeness.hpp"
+#include "testkit/trace/blank_line.hpp"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <fmt/format.h>
 #include <memory>
 
@@ -19,33 +22,37 @@ struct diff_options {
   std::string path_b;
 };
 
-/// Lines keep their newline. The last line of a truncated file has none.
+/// The lines that are not blank. They keep their newline, which the last one may lack.
 std::vector<std::string_view> lines_of(std::string_view text) {
   std::vector<std::string_view> lines;
   while (!text.empty()) {
-    const auto end = text.find('\n');
-    lines.push_back(text.substr(0, end == text.npos ? end : end + 1));
-    text.remove_prefix(end == text.npos ? text.size() : end + 1);
+    const auto line = text.substr(0, std::min(text.find('\n'), text.size()) + 1);
+    if (!trace::is_blank(line))
+      lines.push_back(line);
+    text.remove_prefix(line.size());
   }
   return lines;
 }
 
+/// Precondition: the text is not blank.
+std::string_view trimmed(std::string_view text) {
+  text.remove_prefix(text.find_first_not_of(" \t\r\n"));
+  return text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+}
+
 std::string format_line(std::string_view line, std::int64_t start_time) {
-  if (!line.ends_with('\n'))
-    return "(truncated line)";
-  line.remove_suffix(1);
   try {
     const auto record = trace::read_line(line);
     return fmt::format("{} #{:<6} {:<14} {}", format_seconds(record.begin - start_time), record.id,
                        location_of(record), describe(record));
   } catch (const trace::read_error& error) {
-    return fmt::format("(a line that {})", error.what());
+    return line.ends_with('\n') ? fmt::format("(a line that {})", error.what()) : "(truncated line)";
   }
 }
 
-trace::recording header_of(const std::string& text, const std::string& path) {
+trace::recording header_of(const std::vector<std::string_view>& lines, const std::string& path) {
   try {
-    return trace::read(text.substr(0, text.find('\n') + 1), path);
+    return trace::read(lines.empty() ? "" : lines.front(), path);
   } catch (const trace::read_error& error) {
     throw usage_error(fmt::format("{}: {}", path, error.what()));
   }
@@ -58,26 +65,28 @@ std::string describe_run(const trace::recording& header) {
 
 exit_status diff(const diff_options& options) {
   app::protect_inputs({options.path_a, options.path_b});
-  const auto text_a = app::read_file(options.path_a);
-  const auto text_b = app::read_file(options.path_b);
-  const auto header_a = header_of(text_a, options.path_a);
-  const auto header_b = header_of(text_b, options.path_b);
+  const auto text_a = disk::read_file(options.path_a, app::trace_text);
+  const auto text_b = disk::read_file(options.path_b, app::trace_text);
   const auto lines_a = lines_of(text_a);
   const auto lines_b = lines_of(text_b);
+  const auto header_a = header_of(lines_a, options.path_a);
+  const auto header_b = header_of(lines_b, options.path_b);
   std::size_t i = 1; // skip the headers, whose commands may differ
-  while (i < lines_a.size() && i < lines_b.size() && lines_a[i] == lines_b[i])
+  while (i < lines_a.size() && i < lines_b.size() && trimmed(lines_a[i]) == trimmed(lines_b[i]))
     ++i;
   if (i == lines_a.size() && i == lines_b.size()) {
     if (i == 1)
       throw usage_error("the traces have no events, so there is nothing to compare");
-    if (const auto damage = trace::find_damage(trace::read(text_a, options.path_a)); !damage.empty())
+    if (const auto damage = trace::find_damage(trace::read(trimmed(text_a), options.path_a)); !damage.empty())
       throw usage_error(damage + ", so the runs cannot be compared");
     fmt::print("traces are identical ({} events)\n", i - 1);
     return success;
   }
   if (const auto run_a = describe_run(header_a), run_b = describe_run(header_b); run_a != run_b)
     fmt::print("traces are from different runs: A is {}, B is {}\n", run_a, run_b);
-  fmt::print("traces diverge at line {}, after {} identical events\n", i + 1, i - 1);
+  const auto* const place = i < lines_a.size() ? lines_a[i].data() : text_a.data() + text_a.size();
+  fmt::print("traces diverge at line {}, after {} identical events\n",
+             1 + std::count(text_a.data(), place, '\n'), i - 1);
   for (auto before = i > context_lines ? i - context_lines : 1; before < i; ++before)
     fmt::print("    {}\n", format_line(lines_a[before], header_a.start_time));
   fmt::print("A:  {}\n", i < lines_a.size() ? format_line(lines_a[i], header_a.start_time) : "(end of file)");

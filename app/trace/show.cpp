@@ -3,16 +3,15 @@
 #include "actors/json/directory.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
+#include "app/trace_file.hpp"
+#include "testkit/trace/blank_line.hpp"
 
 #include <CLI/CLI.hpp>
-#include <cerrno>
 #include <chrono>
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
 #include <fmt/color.h>
 #include <fmt/format.h>
-#include <fstream>
 #include <memory>
 #include <optional>
 #include <poll.h>
@@ -99,46 +98,45 @@ bool wait_for_more() {
   return ::poll(&out, 1, static_cast<int>(poll_interval.count())) != 1;
 }
 
+/// The first line, which is the header, creates the printer. Returns false after the last record.
+bool print_line(const std::string& line, const show_options& options, std::optional<printer>& out) {
+  if (!out) {
+    out.emplace(options, trace::read(line).start_time);
+    return true;
+  }
+  const auto record = trace::read_line(line);
+  out->print(record);
+  return record.event != "end";
+}
+
 /// Like tail -f, but stops at the `end` record.
 exit_status follow(const show_options& options) {
   if (options.input.files.size() != 1 || options.input.files.front() == "-")
     throw usage_error("--follow requires exactly one file");
   const auto& path = options.input.files.front();
-  std::ifstream file(path);
-  if (!file)
-    throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
-  if (std::filesystem::is_directory(path))
-    throw usage_error(fmt::format("{}: {}", path, std::strerror(EISDIR)));
-  std::uintmax_t read_bytes = 0;
+  disk::input_file file(path, app::trace_text);
   std::optional<printer> out;
   std::string line;
-  for (std::size_t number = 0;;) {
-    std::string chunk;
-    const bool is_complete = static_cast<bool>(std::getline(file, chunk)) && !file.eof();
-    line += chunk;
-    read_bytes += chunk.size() + (is_complete ? 1 : 0);
-    if (!is_complete) {
+  for (std::size_t number = 1;;) {
+    const auto part = file.read_line();
+    if (part.empty()) {
       std::error_code size_error; // an unlinked file may still be written to
-      if (const auto size = std::filesystem::file_size(path, size_error); !size_error && size < read_bytes)
+      if (const auto size = std::filesystem::file_size(path, size_error); !size_error && size < file.offset())
         throw usage_error(fmt::format("{}: file truncated", path));
-      file.clear();
       if (!wait_for_more())
         return success;
       continue;
     }
+    line += part;
     try {
-      if (++number == 1) {
-        out.emplace(options, trace::read(line + "\n").start_time);
-      } else {
-        const auto record = trace::read_line(line);
-        out->print(record);
-        if (record.event == "end")
-          return success;
-      }
+      if (!trace::is_blank(line) && !print_line(line, options, out))
+        return success;
+      line.clear();
     } catch (const trace::read_error& error) {
-      throw usage_error(fmt::format("{}: line {} {}", path, number, error.what()));
+      if (part.ends_with('\n')) // or else the rest may still come
+        throw usage_error(fmt::format("{}: line {} {}", path, number, error.what()));
     }
-    line.clear();
+    number += part.ends_with('\n') ? 1 : 0;
   }
 }
 

@@ -101,7 +101,7 @@ int run_server(int argc, char** argv) {
   std::optional<server_arguments> arguments;
   try {
     arguments = parse_server_arguments(app, argc, argv);
-  } catch (const usage_error& error) {
+  } catch (const std::runtime_error& error) {
     if (!log_as_json(app, error.what()))
       throw;
     return 2;

@@ -1,5 +1,6 @@
 #include "server/common/passwords.hpp"
 
+#include "actors/disk/input_file.hpp"
 #include "app/command_line.hpp"
 
 #include <fmt/format.h>
@@ -16,7 +17,7 @@ std::string environment_value(const std::string& variable) {
 std::string read_password(const std::string& path) {
   if (path.empty())
     return "";
-  auto text = app::read_file(path);
+  auto text = disk::read_file(path, {"a password file"});
   text.resize(std::min(text.find_first_of("\r\n"), text.size()));
   if (text.empty())
     throw app::usage_error(fmt::format("{}: the first line is empty, expected a password", path));

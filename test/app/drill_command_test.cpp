@@ -107,11 +107,11 @@ TEST_CASE("troupe-sim drill: rejects bad input before running any drill") {
                                                           7));
   expect_rejected(dir, {binary}, binary + ":1: invalid byte 0x7f in column 1");
   expect_rejected(dir, {dir / "nothing.txt"}, "nothing.txt: No such file or directory");
-  expect_rejected(dir, {dir.path()}, "is a directory");
+  expect_rejected(dir, {dir.path()}, "Is a directory");
   expect_rejected(dir, {}, "file");
   expect_rejected(dir, {"--loud", valid}, "--loud");
   const auto large = dir.write("large.txt", std::string((1 << 20) + 1, '\n'));
-  expect_rejected(dir, {large}, "file exceeds 1048576 bytes");
+  expect_rejected(dir, {large}, "exceeds 1 MiB, the limit for a drill");
 }
 
 TEST_CASE("troupe-sim drill: runs each line of a pipe as it arrives, and stops at a failure") {

@@ -4,7 +4,9 @@
 #include "test/node/tally.hpp"
 
 #include <sys/resource.h>
+#include <unistd.h>
 
+#include <array>
 #include <fstream>
 #include <latch>
 #include <thread>
@@ -170,6 +172,24 @@ TEST_CASE_FIXTURE(operated, "node: a backup that fails leaves no file, and repla
   CHECK(alone.backup(folder / "two").get().outcome == outcome::ok);
   CHECK(checksum(*load("backups/two").state) != checksum(*make_state()));
   CHECK_THROWS_WITH(load("backups/three"), doctest::Contains("three: No such file or directory"));
+}
+
+TEST_CASE_FIXTURE(operated, "node: a backup loads from a pipe, unless it is cut or something else") {
+  back_up_and_stop();
+  const auto load_piped = [&](const std::string& bytes) {
+    std::array<int, 2> ends{};
+    REQUIRE(::pipe(ends.data()) == 0);
+    const std::unique_ptr<int, void (*)(const int*)> reader(ends.data(),
+                                                            [](const int* end) { ::close(*end); });
+    REQUIRE(::write(ends[1], bytes.data(), bytes.size()) == std::ssize(bytes));
+    ::close(ends[1]);
+    return load_backup(fmt::format("/dev/fd/{}", *reader), "test", make_state);
+  };
+  const auto bytes = contents_of(directory / "backup");
+  CHECK(checksum(*load_piped(bytes).state) == checksum(*load().state));
+  CHECK_THROWS_WITH(load_piped(bytes.substr(0, bytes.size() - 1)),
+                    doctest::Contains("is truncated or damaged"));
+  CHECK_THROWS_WITH(load_backup("/dev/zero", "test", make_state), "/dev/zero: is not the backup of a node");
 }
 
 TEST_CASE_FIXTURE(operated,

@@ -34,4 +34,4 @@ troupe_library(troupe_course INSTALL
     simulation_events.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/builtin_scenarios.cpp
   PUBLIC troupe_json troupe_history
-  PRIVATE troupe_rapidjson troupe_xxhash)
+  PRIVATE troupe_input_file troupe_rapidjson troupe_xxhash)

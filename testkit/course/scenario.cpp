@@ -1,17 +1,15 @@
 #include "testkit/course/scenario.hpp"
 
+#include "actors/disk/input_file.hpp"
 #include "testkit/course/builtin_scenarios.hpp"
 #include "testkit/course/scenario_fields.hpp"
 
 #include <algorithm>
 #include <cctype>
-#include <cerrno>
 #include <cmath>
-#include <cstring>
 #include <filesystem>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <fstream>
 #include <limits>
 #include <map>
 #include <span>
@@ -24,7 +22,6 @@ constexpr double max_scenario_seconds = 86400;
 constexpr double max_delay_seconds = 10;
 constexpr std::size_t max_word_bytes = 1000;
 constexpr std::array<std::string_view, 2> check_names{"course", "linearizability"};
-constexpr std::size_t max_file_bytes = 1 << 20;
 constexpr std::array<std::string_view, 16> event_names{
     "kill_leader",  "kill_non_leader",  "part_easy",    "part_hard",        "part_end",
     "crash_leader", "crash_non_leader", "pause_leader", "pause_non_leader", "resume",
@@ -184,25 +181,6 @@ void read_misplaced_fraction(const scenario_fields& root, scenario& result) {
                   generation_fraction));
 }
 
-std::string read_file(const std::string& path) {
-  if (std::filesystem::is_directory(path))
-    throw scenario_error(fmt::format("{}: is a directory, not a scenario file", path));
-  std::ifstream file(path, std::ios::binary);
-  if (!file) {
-    const auto reason = errno;
-    throw scenario_error(reason == ENOENT
-                             ? fmt::format("{}: no such file or built-in scenario (available: {})", path,
-                                           fmt::join(builtin_scenario_names(), ", "))
-                             : fmt::format("{}: {}", path, std::strerror(reason)));
-  }
-  std::string text(max_file_bytes + 1, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  if (text.size() > max_file_bytes)
-    throw scenario_error(fmt::format("{}: scenario file exceeds {} bytes", path, max_file_bytes));
-  return text;
-}
-
 } // namespace
 
 std::string_view to_string(event_type type) { return event_names[static_cast<std::size_t>(type)]; }
@@ -247,12 +225,18 @@ scenario parse_scenario(std::string_view text, const std::string& name, const st
   return result;
 }
 
-scenario load_scenario(const std::string& name_or_path, json::transport_kind transport) {
+scenario load_scenario(const std::string& name_or_path, json::transport_kind transport) try {
   for (const auto& builtin : builtin_scenarios())
     if (builtin.name == name_or_path)
       return parse_scenario(builtin.text, name_or_path, name_or_path, transport);
-  const auto text = read_file(name_or_path);
-  return parse_scenario(text, std::filesystem::path(name_or_path).stem().string(), name_or_path, transport);
+  const std::filesystem::path path(name_or_path);
+  if (std::error_code error; !std::filesystem::exists(path, error) && !error)
+    throw scenario_error(fmt::format("{}: no such file or built-in scenario (available: {})", name_or_path,
+                                     fmt::join(builtin_scenario_names(), ", ")));
+  return parse_scenario(disk::read_file(name_or_path, {"a scenario"}), path.stem().string(), name_or_path,
+                        transport);
+} catch (const disk::input_error& error) {
+  throw scenario_error(error.what());
 }
 
 std::vector<std::string> builtin_scenario_names() {

@@ -27,21 +27,23 @@ std::string line_and_column(std::string_view text, std::size_t offset) {
 
 } // namespace
 
-json::json_document parse_json(std::string_view text, const std::string& origin) {
+json::json_document parse_json(std::string_view text, const std::string& origin, const char* kind) {
   json::json_document document;
   // Parse iteratively, so that deep nesting cannot overflow the stack.
   document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
   if (document.HasParseError())
-    throw scenario_error(fmt::format("{}:{}: {}", origin, line_and_column(text, document.GetErrorOffset()),
+    throw scenario_error(fmt::format("{}:{}: a {} must be JSON: {}", origin,
+                                     line_and_column(text, document.GetErrorOffset()), kind,
                                      rapidjson::GetParseError_En(document.GetParseError())));
   return document;
 }
 
-scenario_fields::scenario_fields(const json::json_value& object, std::string origin, std::string path)
-    : object_(object), origin_(std::move(origin)), path_(std::move(path)) {
+scenario_fields::scenario_fields(const json::json_value& object, std::string origin, std::string path,
+                                 const char* kind)
+    : object_(object), origin_(std::move(origin)), path_(std::move(path)), kind_(kind) {
   if (!object_.IsObject())
-    throw scenario_error(
-        fmt::format("{}: {} must be an object", origin_, path_.empty() ? "the scenario" : path_));
+    throw scenario_error(fmt::format("{}: {} must be an object", origin_,
+                                     path_.empty() ? fmt::format("the {}", kind_) : path_));
 }
 
 void scenario_fields::allow_only(std::initializer_list<std::string_view> names) const {
@@ -49,7 +51,7 @@ void scenario_fields::allow_only(std::initializer_list<std::string_view> names) 
   for (const auto& member : object_.GetObject()) {
     const auto name = text_of(member.name);
     if (std::find(names.begin(), names.end(), name) == names.end())
-      reject(printable(name), "is not a field of a scenario");
+      reject(printable(name), fmt::format("is not a field of a {}", kind_));
     if (!seen.insert(name).second)
       reject(name, "is duplicated");
   }
@@ -83,7 +85,7 @@ std::uint64_t scenario_fields::count(std::string_view name, std::uint64_t low, s
 }
 
 scenario_fields scenario_fields::child(std::string_view name) const {
-  return {at(name), origin_, path_.empty() ? std::string(name) : fmt::format("{}.{}", path_, name)};
+  return {at(name), origin_, path_.empty() ? std::string(name) : fmt::format("{}.{}", path_, name), kind_};
 }
 
 void scenario_fields::reject(std::string_view name, const std::string& error) const {

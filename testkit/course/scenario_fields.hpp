@@ -11,13 +11,16 @@
 namespace troupe::course {
 
 /// Throws scenario_error with the origin, the line and the column.
-json::json_document parse_json(std::string_view text, const std::string& origin);
+/// @param kind  what the file is, for messages
+json::json_document parse_json(std::string_view text, const std::string& origin,
+                               const char* kind = "scenario");
 
 /// An object in a scenario file. `path` is its location, such as `tests.benchmarks`, and is empty for the
 /// root. Errors throw scenario_error with the origin and path.
 class scenario_fields {
  public:
-  scenario_fields(const json::json_value& object, std::string origin, std::string path);
+  scenario_fields(const json::json_value& object, std::string origin, std::string path,
+                  const char* kind = "scenario");
 
   /// Rejects duplicate fields and fields that are not in `names`.
   void allow_only(std::initializer_list<std::string_view> names) const;
@@ -41,6 +44,7 @@ class scenario_fields {
   const json::json_value& object_;
   std::string origin_;
   std::string path_;
+  const char* kind_;
 };
 
 /// Returns an empty string if `value` is a number in [low, high], otherwise an error message.

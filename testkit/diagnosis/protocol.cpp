@@ -185,8 +185,9 @@ raft_message protocol::interpret(const message& item) const {
 }
 
 protocol parse_protocol(std::string_view text, const std::string& origin) {
-  const auto document = course::parse_json(text, origin);
-  const course::scenario_fields root(document, origin, "");
+  constexpr auto kind = "protocol file";
+  const auto document = course::parse_json(text, origin, kind);
+  const course::scenario_fields root(document, origin, "", kind);
   std::apply([&](auto... names) { root.allow_only({names...}); }, role_names);
   protocol result;
   for (std::size_t part = 0; part < role_names.size(); ++part) {
@@ -197,7 +198,7 @@ protocol parse_protocol(std::string_view text, const std::string& origin) {
       root.reject(name, "must be an array of objects");
     auto& list = result.patterns[static_cast<role>(part)];
     for (const auto& item : root.at(name).GetArray())
-      list.push_back(read_pattern({item, origin, fmt::format("{}[{}]", name, list.size())}));
+      list.push_back(read_pattern({item, origin, fmt::format("{}[{}]", name, list.size()), kind}));
   }
   return result;
 }

@@ -5,6 +5,7 @@
 
 #include "actors/trace/recorder.hpp"
 #include "protocol/utf8.hpp"
+#include "testkit/trace/blank_line.hpp"
 #include "testkit/trace/json_stream.hpp"
 
 #include <algorithm>
@@ -21,7 +22,6 @@ namespace troupe::trace {
 
 namespace {
 
-constexpr std::size_t max_line_bytes = std::size_t{64} << 20U;
 /// Bounds timestamps so that their differences cannot overflow.
 constexpr std::int64_t max_time_ns = 100LL * 366 * 86'400 * 1'000'000'000;
 /// A later date counts as unknown, for the same reason.
@@ -111,8 +111,6 @@ class line_scanner : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, line
  public:
   /// The results are valid until the next call. Throws read_error.
   const fields<Names>& scan(std::string_view line) {
-    if (line.size() > max_line_bytes)
-      throw read_error("is too long");
     line_ = line;
     copy_ = line;
     stream_ = json_stream(copy_.data());
@@ -317,8 +315,6 @@ class record_parser {
 } // namespace
 
 void parse_header(std::string_view line, recording& file) {
-  constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF"; // which some editors add
-  line.remove_prefix(line.starts_with(byte_order_mark) ? byte_order_mark.size() : 0);
   line_scanner<header_names> scanner;
   fields<header_names> found;
   try {
@@ -352,15 +348,16 @@ parsed_lines parse_lines(std::string_view lines) {
   parsed_lines parsed;
   parsed.records.reserve(lines.size() / short_line_bytes);
   try {
-    for (record_parser parser(std::min(lines.size(), max_line_bytes)); !lines.empty();) {
-      const auto newline = lines.find('\n');
-      if (newline == lines.npos)
-        throw read_error("is truncated");
-      parsed.records.push_back(parser.parse(lines.substr(0, newline)));
-      lines.remove_prefix(newline + 1);
+    for (record_parser parser(lines.size()); !lines.empty();) {
+      const auto line = lines.substr(0, lines.find('\n'));
+      if (is_blank(line))
+        ++parsed.blank_lines;
+      else
+        parsed.records.push_back(parser.parse(line));
+      lines.remove_prefix(std::min(line.size() + 1, lines.size()));
     }
   } catch (const read_error& error) {
-    parsed.error = error.what();
+    parsed.error = lines.find('\n') == lines.npos ? "is truncated" : error.what();
   }
   return parsed;
 }

@@ -10,10 +10,11 @@ void parse_header(std::string_view line, recording& file);
 
 struct parsed_lines {
   std::vector<trace_record> records; ///< without their `line`
+  std::size_t blank_lines = 0;       ///< before the error
   std::string error;                 ///< what is wrong with the line after these records; empty at the end
 };
 
-/// Parses records up to the first corrupt line. A line without its newline is corrupt.
+/// Parses records up to the first corrupt line. Only a whole record can do without its newline.
 parsed_lines parse_lines(std::string_view lines);
 
 } // namespace troupe::trace

@@ -75,6 +75,7 @@ void read_blocks(const byte_source& source, recording& file,
   std::deque<std::future<parsed_lines>> pending;
   const auto max_pending = 2 * core_count();
   std::size_t line = 1;
+  std::size_t skipped = 0;
   while (!blocks.is_at_end() || !pending.empty()) {
     while (!blocks.is_at_end() && pending.size() < max_pending) {
       auto block = blocks.next();
@@ -83,12 +84,13 @@ void read_blocks(const byte_source& source, recording& file,
       else
         pending.push_back(in_background(std::bind_front(parse_lines, std::move(block))));
     }
-    auto [records, error] = pending.front().get();
+    auto [records, blank_lines, error] = pending.front().get();
     pending.pop_front();
+    skipped += blank_lines;
     for (auto& record : records)
       record.line = static_cast<std::uint32_t>(++line);
     if (!error.empty())
-      file.parse_error = fmt::format("line {} {}: ignoring the rest of the file", line + 1, error);
+      file.parse_error = fmt::format("line {} {}: ignoring the rest of the file", line + skipped + 1, error);
     file.complete = error.empty() && (records.empty() ? file.complete : records.back().event == "end");
     if (!consume(records) || !error.empty())
       return;

@@ -25,7 +25,7 @@ enum class event_kind { message, network, note };
 struct trace_record {
   event_kind kind = event_kind::note;
   std::uint32_t file = 0;
-  std::uint32_t line = 0;  ///< 0 if the timeline has derived the record
+  std::uint32_t line = 0;  ///< not counting blank ones; 0 if the timeline has derived the record
   std::uint32_t depth = 0; ///< message records: the mailbox depth
   std::uint64_t id = 0;
   std::uint64_t cause = 0; ///< 0 if unknown

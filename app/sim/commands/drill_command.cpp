@@ -82,8 +82,7 @@ int run_drill_files(drill_arguments arguments) {
   // Parse all files first, so that a syntax error is reported before anything runs.
   std::vector<testkit::drills::parsed_drill> parsed_files;
   for (const auto& file : arguments.files)
-    parsed_files.push_back(file == "-" ? testkit::drills::parse(app::read_file(file), file)
-                                       : testkit::drills::load(file));
+    parsed_files.push_back(testkit::drills::load(file));
   auto status = all_passed;
   for (const auto& parsed : parsed_files)
     if (const auto next = run_one(parsed, arguments); next != all_passed && status != some_failed)

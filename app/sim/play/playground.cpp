@@ -77,13 +77,14 @@ void export_recording(const play_arguments& arguments) {
   reject_stdout(arguments.export_path, "recording");
   app::protect_inputs({arguments.file});
   app::write_file(arguments.export_path,
-                  arguments.file.empty() ? recording_of_lessons()
-                                         : recording_of(arguments.file, drills::read_file(arguments.file)));
+                  arguments.file.empty()
+                      ? recording_of_lessons()
+                      : recording_of(arguments.file, disk::read_file(arguments.file, drills::drill_file)));
   fmt::print("wrote {}\n", arguments.export_path);
 }
 
 void serve_playground(const play_arguments& arguments) {
-  const auto text = arguments.file.empty() ? "" : drills::read_file(arguments.file);
+  const auto text = arguments.file.empty() ? "" : disk::read_file(arguments.file, drills::drill_file);
   if (text.size() > local_server::max_body_bytes)
     throw app::usage_error(
         fmt::format("{}: the page takes at most {} bytes", arguments.file, local_server::max_body_bytes));

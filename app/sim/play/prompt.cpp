@@ -35,14 +35,6 @@ docs/drills.md has all statements. Commands:
   help, quit                          Up and Down recall earlier lines
 )";
 
-/// Returns a line with its newline, or "" at the end. An endless line is cut where the parser rejects it.
-std::string read_input_line() {
-  std::string line;
-  for (int byte = 0; byte != '\n' && line.size() <= drills::max_file_bytes && (byte = std::getchar()) != EOF;)
-    line += static_cast<char>(byte);
-  return line;
-}
-
 class drill_prompt {
  public:
   explicit drill_prompt(bool verbose) {
@@ -61,7 +53,7 @@ class drill_prompt {
       fmt::print("Begin with \"start 3 replicas\" and \"put x=1\", or type \"help\".\n");
     for (bool goes_on = true; goes_on;) {
       std::fflush(stdout);
-      const auto line = is_terminal_ ? editor_.read("drill> ") : read_input_line();
+      const auto line = is_terminal_ ? editor_.read("drill> ") : input_.read_line();
       goes_on = !line.empty() && (is_terminal_ ? try_line(line) : run_line(line));
     }
     if (is_terminal_)
@@ -156,6 +148,7 @@ class drill_prompt {
 
   const bool is_terminal_ = ::isatty(STDIN_FILENO) == 1;
   line_editor editor_;
+  disk::input_file input_{"-", drills::drill_file}; ///< unless it is a terminal
   drills::run_options options_;
   std::vector<std::string> lines_;
   std::string events_;                  ///< of the current statement, which may still fail

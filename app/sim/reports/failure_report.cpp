@@ -3,6 +3,7 @@
 #include "actors/trace/real_clock.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/summary.hpp"
+#include "app/trace_file.hpp"
 #include "app/version.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/check/trace/explanation.hpp"
@@ -333,7 +334,7 @@ void write_requested_files(const process_outcome& outcome, const trace::header& 
   files.push_back(trace::read(trace, opts.trace.empty() ? header.scenario : opts.trace));
   if (!replica_traces.empty())
     for (const auto& path : trace::replica_trace_paths(replica_traces)) // third-party replicas write none
-      if (const auto text = app::read_file(path); text.starts_with(R"({"event":"header")"))
+      if (const auto text = disk::read_file(path, app::trace_text); text.starts_with(R"({"event":"header")"))
         files.push_back(trace::read(text, path));
   write_html_report(std::move(files), opts.html, notes);
 }

@@ -2,6 +2,7 @@
 
 #include "actors/json/directory.hpp"
 #include "app/command_line.hpp"
+#include "app/trace_file.hpp"
 #include "testkit/check/history/write.hpp"
 
 #include <cerrno>
@@ -29,7 +30,7 @@ bool looks_like_trace(const std::filesystem::path& path) {
 bool is_of_real_run(const std::filesystem::path& path) {
   std::string header;
   if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored) && looks_like_trace(path))
-    std::getline(std::ifstream(path), header);
+    header = disk::input_file(path, app::trace_text).read_line();
   return header.find(R"("mode":"real")") != header.npos;
 }
 
@@ -107,7 +108,7 @@ std::string write_html_report_for(const std::string& trace) {
   auto report_path = std::filesystem::path(trace).replace_extension(".html").string();
   if (report_path == trace)
     report_path += ".html";
-  write_html_report(app::read_file(trace), trace, report_path);
+  write_html_report(disk::read_file(trace, app::trace_text), trace, report_path);
   return report_path;
 }
 

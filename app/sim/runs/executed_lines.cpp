@@ -1,5 +1,6 @@
 #include "app/sim/runs/executed_lines.hpp"
 
+#include "actors/disk/input_file.hpp"
 #include "app/output_file.hpp"
 #include "app/sim/processes/preload/shared_state.hpp"
 #include "app/sim/processes/process_cluster.hpp"
@@ -7,7 +8,6 @@
 #include "protocol/quote.hpp"
 
 #include <fmt/format.h>
-#include <fstream>
 #include <sstream>
 
 namespace troupe::sim {
@@ -77,21 +77,22 @@ std::vector<std::string> tracer_environment(const std::vector<executed_turn>& tu
 
 } // namespace
 
-std::vector<std::string> read_source(const std::string& path) {
+std::vector<std::string> read_source(const std::string& path) try {
   constexpr std::size_t max_line_bytes = 160;
-  constexpr std::uintmax_t max_file_bytes = 4U << 20U;
   std::vector<std::string> lines;
-  if (std::error_code error; std::filesystem::file_size(path, error) > max_file_bytes)
+  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored))
     return lines;
   app::protect_inputs({path}); // the reports quote it
-  std::ifstream file(path);
-  for (std::string line; std::getline(file, line);) {
+  disk::input_file file(path, {.name = "a source file", .max_mebibytes = 4});
+  for (std::string line; !(line = file.read_line()).empty();) {
     std::string text;
-    for (const char letter : line.substr(0, line.find_last_not_of(" \t\r") + 1))
+    for (const char letter : line.substr(0, line.find_last_not_of(" \t\r\n") + 1))
       text += letter == '\t' ? "    " : std::string(1, letter);
     lines.push_back(printable(text, max_line_bytes));
   }
   return lines;
+} catch (const disk::input_error&) {
+  return {}; // the report does without the text
 }
 
 std::vector<executed_turn> find_executed_lines(const process_outcome& original, process_settings settings,

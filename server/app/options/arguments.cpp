@@ -1,5 +1,6 @@
 #include "server/app/options/arguments.hpp"
 
+#include "actors/disk/input_file.hpp"
 #include "server/app/options/addresses.hpp"
 #include "server/app/options/config_file.hpp"
 #include "server/app/options/option_hints.hpp"
@@ -431,7 +432,7 @@ std::string server_password(const std::string& path) {
     // The parser has put TROUPE_PASSWORD_FILE into the option.
     return common::find_password(path == common::environment_value("TROUPE_PASSWORD_FILE") ? "" : path,
                                  "TROUPE_PASSWORD");
-  } catch (const usage_error& error) {
+  } catch (const std::runtime_error& error) {
     throw option_error("--password-file", fmt::format("--password-file: {}", error.what()));
   }
 }
@@ -523,7 +524,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       return std::nullopt;
     if (!reference_page.empty()) {
       show_companions(app);
-      fmt::print("{}", fill_reference_page(app, read_file(reference_page)));
+      fmt::print("{}", fill_reference_page(app, disk::read_file(reference_page, {"a page"})));
       return std::nullopt;
     }
     choose_data_directory(config, args, raw.is_in_memory);

@@ -143,9 +143,8 @@ class config_file::parser : public CLI::ConfigTOML {
   explicit parser(config_file& file) : file_(file) {}
 
   std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-    std::ostringstream text;
-    text << input.rdbuf();
-    return file_.parse(with_plain_lines(text.str()));
+    file_.path_ = file_.app_.get_config_ptr()->as<std::string>();
+    return file_.parse(with_plain_lines(disk::input_file(input, file_.path_, config_text).read_rest()));
   }
 
  private:
@@ -162,9 +161,6 @@ config_file::config_file(CLI::App& app) : app_(app) {
 }
 
 std::vector<CLI::ConfigItem> config_file::parse(const std::string& text) {
-  path_ = app_.get_config_ptr()->as<std::string>();
-  if (text.find('\0') != text.npos)
-    throw usage_error(path_ + ": has null bytes, as UTF-16 does: save it as UTF-8");
   const auto lines = scan_config(text);
   if (std::ranges::none_of(lines, &config_line::is_assignment))
     reject_redis_conf(app_, path_, text);

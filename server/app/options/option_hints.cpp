@@ -26,8 +26,8 @@ void reject_file_argument(const CLI::App& app, const std::string& argument) {
   std::error_code error;
   if (!std::filesystem::is_regular_file(argument, error))
     return;
-  if (std::filesystem::file_size(argument, error) <= max_conf_bytes)
-    reject_redis_conf(app, argument, read_file(argument));
+  if (std::filesystem::file_size(argument, error) <= config_text.max_bytes())
+    reject_redis_conf(app, argument, disk::read_file(argument, config_text));
   throw usage_error(
       fmt::format("{0} is not a subcommand; if it is a configuration file, use --config {0}", argument));
 }

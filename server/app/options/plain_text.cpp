@@ -80,12 +80,9 @@ std::string describe_misleading_path(const std::filesystem::path& path) {
 } // namespace
 
 std::string with_plain_lines(std::string_view text) {
-  constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
   // The last three are U+0085, U+2028 and U+2029.
   constexpr std::array<std::string_view, 7> line_ends{"\r\n",     "\r",           "\v",          "\f",
                                                       "\xC2\x85", "\xE2\x80\xA8", "\xE2\x80\xA9"};
-  if (text.starts_with(byte_order_mark))
-    text.remove_prefix(byte_order_mark.size());
   std::string plain;
   while (!text.empty()) {
     const auto* const end =

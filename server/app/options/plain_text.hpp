@@ -9,7 +9,7 @@
 
 namespace troupe::app {
 
-/// Removes a byte order mark, and turns every kind of line end into a line feed.
+/// Turns every kind of line end into a line feed.
 std::string with_plain_lines(std::string_view text);
 
 /// Describes the first character that is invisible or resembles ASCII punctuation, and the remedy. Empty if

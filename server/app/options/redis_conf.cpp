@@ -103,9 +103,9 @@ using directive_map = std::map<std::string, std::string>;
 std::optional<std::string> read_included_file(const std::string& path) {
   std::error_code error;
   if (!std::filesystem::is_regular_file(path, error) || ::access(path.c_str(), R_OK) != 0 ||
-      std::filesystem::file_size(path, error) > max_conf_bytes)
+      std::filesystem::file_size(path, error) > config_text.max_bytes())
     return std::nullopt;
-  return read_file(path);
+  return disk::read_file(path, config_text);
 }
 
 /// @param includes_left  ends a cycle of files

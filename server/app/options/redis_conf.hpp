@@ -1,16 +1,16 @@
 #pragma once
 // Converts a redis.conf into a configuration file of troupe-server.
 
+#include "actors/disk/input_file.hpp"
 #include "app/command_line.hpp"
 #include "server/common/option_advice.hpp"
 
-#include <cstdint>
 #include <span>
 
 namespace troupe::app {
 
 /// A larger file is something else, such as a dump.
-inline constexpr std::uintmax_t max_conf_bytes = 1 << 20;
+inline constexpr disk::file_kind config_text{"a configuration file"};
 
 /// The directives of redis-server that troupe-server lacks, each with what to do instead.
 std::span<const common::redis_habit> redis_server_habits();

@@ -7,6 +7,7 @@
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
+#include <random>
 #include <sstream>
 
 namespace troupe::test::history_read_test {
@@ -192,6 +193,34 @@ TEST_CASE("Jepsen's history.txt is read, and so is a whole log with any prefix")
       text += prefix + line + '\n';
     CHECK(check(read(text)).verdict == history::verdict::not_linearizable);
   }
+}
+
+TEST_CASE("Jepsen's text with keys has the operations of the same history in EDN") {
+  std::mt19937 random(1);
+  const auto pick = [&](std::initializer_list<const char*> words) {
+    return std::string(words.begin()[random() % words.size()]);
+  };
+  std::string text;
+  std::string edn;
+  const auto add = [&](int process, const std::string& type, const std::string& function,
+                       const std::string& value) {
+    text += fmt::format("{}\t{}\t{}\t{}\n", process, type, function, value);
+    edn += fmt::format("{{:process {} :type {} :f {} :value {}}}\n", process, type, function, value);
+  };
+  for (int process = 0; process < 500; ++process) {
+    const auto function = pick({":read", ":write", ":cas"});
+    const auto number = pick({"nil", "1", "-20"});
+    const auto pair = fmt::format("[{} {}]", pick({"7", ":x", "\"a b]\"", "[1 2]"}),
+                                  function == ":cas" ? fmt::format("[{} 3]", number) : number);
+    add(process, ":invoke", function, pair);
+    const auto type = pick({":ok", ":fail", ":info"});
+    add(process, type, function, type == ":ok" || random() % 2 == 0 ? pair : ":timed-out");
+  }
+  CHECK(read(text) == read(edn));
+  CHECK(read("\xEF\xBB\xBF" + text) == read(edn));
+  CHECK(
+      fails_with("0 :invoke :write [7 1]\n0 :ok :write [8 1]", "2: process 0 completes a put of key \"8\""));
+  CHECK(fails_with("0 :invoke :write [7 1] 2", "is not [key value]"));
 }
 
 TEST_CASE("nemesis operations are skipped") {

@@ -99,20 +99,25 @@ TEST_CASE("reader: parses the header and records") {
   CHECK(trace::parse(recording.records[1].content)["from"].text == "0001");
 }
 
-TEST_CASE("reader: a truncated trace is read up to the last complete line") {
+TEST_CASE("reader: a truncated trace is read up to the last whole record") {
   const auto whole = header_line() + message(1, 0, "0000", "transport", "network", "datagram", 5) +
                      message(2, 1, "0000", "network", "raft", "received", 6) + end_line;
   const auto first_line = header_line().size();
   for (std::size_t length = first_line; length < whole.size(); ++length) {
     const auto recording = trace::read(whole.substr(0, length));
     CAPTURE(length);
-    const auto text = whole.substr(0, length);
-    const bool at_end_of_line = text.back() == '\n';
-    CHECK(recording.parse_error.empty() == at_end_of_line);
-    CHECK_FALSE(recording.complete);
-    CHECK(recording.records.size() ==
-          static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n')) - 1);
+    const auto text = whole.substr(0, length + (whole[length] == '\n' ? 1 : 0)); // a record needs no newline
+    CHECK(recording.parse_error.empty() == text.ends_with('\n'));
+    CHECK(recording.complete == (text == whole));
+    CHECK(std::ssize(recording.records) == std::ranges::count(text, '\n') - 1);
   }
+}
+
+TEST_CASE("reader: blank lines count only in the number of a corrupt line") {
+  const auto file = trace::read(header_line() + "\n \r\n" + end_line + "\nnonsense\n");
+  REQUIRE(file.records.size() == 1);
+  CHECK(file.records[0].line == 2);
+  CHECK(file.parse_error.starts_with("line 6 is not JSON"));
 }
 
 TEST_CASE("reader: stops at a corrupt line and reports its number") {

@@ -1,5 +1,6 @@
 #include "testkit/check/history/read.hpp"
 
+#include "actors/disk/input_file.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
 #include "testkit/check/history/edn.hpp"
@@ -68,6 +69,7 @@ std::optional<format> detect_format(std::string_view text) {
 }
 
 operations read(std::string_view text, std::optional<format> file_format) {
+  text.remove_prefix(text.starts_with(disk::byte_order_mark) ? disk::byte_order_mark.size() : 0);
   const auto first = first_line(text);
   if (first.empty())
     throw read_error(1, "empty history");

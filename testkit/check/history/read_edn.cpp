@@ -53,10 +53,12 @@ class edn_event {
 
   /// Returns the index of the field's value in `keywords`.
   template <std::size_t count>
-  std::size_t one_of(std::string_view name, const std::array<std::string_view, count>& keywords) const {
+  std::size_t one_of(std::string_view name, const std::array<std::string_view, count>& keywords,
+                     std::string_view hint = {}) const {
     const auto found = std::ranges::find(keywords, field(name).skip());
     if (found == keywords.end())
-      reject(fmt::format("{} must be one of {}", name, fmt::join(keywords, ", ")));
+      reject(fmt::format("{} must be one of {}{}{}", name, fmt::join(keywords, ", "),
+                         hint.empty() ? "" : ": ", hint));
     return static_cast<std::size_t>(found - keywords.begin());
   }
 
@@ -82,15 +84,6 @@ std::string register_value(edn_reader& input) {
   return value.type == edn_value::kind::text ? '"' + value.content + '"' : value.content;
 }
 
-/// Whether the value is `[key value]`, or for a cas `[key [from to]]`, as jepsen.independent writes it.
-bool is_keyed(edn_reader value, operation_kind kind) {
-  if (!value.at('['))
-    return false;
-  value.expect('[');
-  value.skip();
-  return kind != operation_kind::cas || value.at('[');
-}
-
 void read_register_arguments(const edn_event& event, std::size_t type, operation& op) {
   const bool needs_value = type == ok || op.kind != operation_kind::get;
   auto input = needs_value || event.has(":value") ? event.field(":value") : edn_reader("nil", event.line());
@@ -113,7 +106,7 @@ void read_register_arguments(const edn_event& event, std::size_t type, operation
 
 /// Returns the operation that the event names. For a get, `value` is its result.
 operation operation_of(const edn_event& event, std::size_t type) {
-  const auto function = event.one_of(":f", functions);
+  const auto function = event.one_of(":f", functions, other_workloads);
   operation op;
   op.kind = kinds[function];
   op.client = event.process();
@@ -151,6 +144,14 @@ void add_event(const edn_event& event, line_pairing& pairing) {
 }
 
 } // namespace
+
+bool is_keyed(edn_reader value, operation_kind kind) {
+  if (!value.at('['))
+    return false;
+  value.expect('[');
+  value.skip();
+  return kind != operation_kind::cas || value.at('[');
+}
 
 operations read_edn(std::string_view text) {
   edn_reader input(text, 1);

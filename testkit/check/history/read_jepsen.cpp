@@ -70,6 +70,11 @@ class jepsen_line {
     type = take_token(rest);
     function = take_token(rest);
     rest = trimmed(rest);
+    if (process != ":nemesis" && (type == ":invoke" || type == ":ok") &&
+        is_keyed({rest, line_number}, kind())) {
+      read_key_and_value(rest);
+      return;
+    }
     value = trimmed(rest.substr(0, type == ":fail" ? rest.find_first_of(":\"") : rest.npos));
     if (const auto bracket = value.find(']'); type == ":fail" && bracket != value.npos)
       value = value.substr(0, bracket + 1);
@@ -85,7 +90,8 @@ class jepsen_line {
       return operation_kind::put;
     if (function == ":cas")
       return operation_kind::cas;
-    reject(fmt::format("{} is neither :read nor :write nor :cas", quote(function, 40)));
+    reject(fmt::format("{} is neither :read nor :write nor :cas: {}", quote(function, 40),
+                       function == ":txn" ? "transactions are read only from history.edn" : other_workloads));
   }
 
   std::string parse_value(std::string_view text) const {
@@ -114,17 +120,28 @@ class jepsen_line {
   std::string_view process;
   std::string_view type;
   std::string_view function;
+  std::string_view key = register_name; ///< only of `:invoke` and `:ok`
   std::string_view value;
   std::string_view failure_reason; ///< what a `:fail` has besides its value
 
  private:
+  void read_key_and_value(std::string_view text) {
+    edn_reader pair(text, line_number_);
+    pair.expect('[');
+    key = pair.skip();
+    value = pair.skip();
+    pair.expect(']');
+    if (!pair.at_end())
+      reject(fmt::format("{} is not [key value]", quote(text, 40)));
+  }
+
   std::size_t line_number_;
 };
 
 operation parse_invocation(const jepsen_line& line) {
   operation op;
   op.client = line.process;
-  op.key = register_name;
+  op.key = line.key;
   op.kind = line.kind();
   line.read_values(op);
   return op;
@@ -143,8 +160,8 @@ completion failure_completion(const jepsen_line& line) {
 
 void on_complete(const jepsen_line& line, std::size_t line_number, completion completion_type,
                  line_pairing& pairing) {
-  auto& op = pairing.on_complete(line_number, std::string(line.process), line.kind(), register_name,
-                                 completion_type);
+  const auto key = completion_type == completion::ok ? std::optional(line.key) : std::nullopt;
+  auto& op = pairing.on_complete(line_number, std::string(line.process), line.kind(), key, completion_type);
   if (completion_type != completion::ok)
     return;
   if (op.kind == operation_kind::get) {
@@ -170,6 +187,7 @@ bool has_jepsen_operation(std::string_view text) {
 operations read_jepsen(std::string_view text) {
   line_pairing pairing;
   std::optional<bool> is_log; // or else history.txt, which has only operations
+  bool has_keys = false;      // then a failure is no observation, as in EDN
   for_each_line(text, [&](std::string_view content, std::size_t line_number) {
     if (!is_log)
       is_log = operation_in(content) != content && has_jepsen_operation(text);
@@ -178,12 +196,13 @@ operations read_jepsen(std::string_view text) {
     const jepsen_line line(content, line_number);
     if (line.process == ":nemesis")
       return; // fault injection, not a client operation
+    has_keys = has_keys || line.key != register_name;
     if (line.type == ":invoke")
       pairing.on_invoke(line_number, parse_invocation(line));
     else if (line.type == ":ok")
       on_complete(line, line_number, completion::ok, pairing);
     else if (line.type == ":fail")
-      on_complete(line, line_number, failure_completion(line), pairing);
+      on_complete(line, line_number, has_keys ? completion::refused : failure_completion(line), pairing);
     else if (line.type == ":info")
       on_complete(line, line_number, completion::unknown, pairing);
     else

@@ -1,6 +1,7 @@
 #pragma once
 // The per-format history parsers and their shared helpers.
 
+#include "testkit/check/history/edn.hpp"
 #include "testkit/check/history/read.hpp"
 
 #include <map>
@@ -9,6 +10,12 @@ namespace troupe::history {
 
 /// The key of a register that has no name in its history.
 inline constexpr std::string_view register_name = "register";
+
+/// Explains why a function of another of Jepsen's workloads, such as `:add`, is refused.
+inline constexpr std::string_view other_workloads = "counters, sets, queues and locks are not supported";
+
+/// Whether the value is `[key value]`, or for a cas `[key [from to]]`, as jepsen.independent writes it.
+bool is_keyed(edn_reader value, operation_kind kind);
 
 operations read_troupe(std::string_view text);
 bool has_jepsen_operation(std::string_view text);

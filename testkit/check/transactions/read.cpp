@@ -179,8 +179,7 @@ bool is_list_append(std::string_view text) {
     auto first = parse(input);
     while (!first.is_client_event())
       first = parse(input);
-    return first.value.starts_with('[') && first.function != ":read" && first.function != ":write" &&
-           first.function != ":cas";
+    return first.value.starts_with('[') && (first.function.empty() || first.function == ":txn");
   } catch (const read_error&) {
     return false;
   }

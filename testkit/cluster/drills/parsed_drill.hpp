@@ -2,6 +2,7 @@
 // A parsed drill: the initial cluster state and a list of statements. docs/drills.md
 // describes the language.
 
+#include "actors/disk/input_file.hpp"
 #include "actors/router.hpp"
 #include "protocol/command.hpp"
 #include "protocol/raft/core.hpp"
@@ -267,12 +268,10 @@ struct parsed_drill {
   std::vector<statement> statements;
 };
 
-inline constexpr std::size_t max_file_bytes = 1 << 20;
+inline constexpr disk::file_kind drill_file{"a drill"};
 
 /// Throws parse_error for invalid input.
 parsed_drill parse(std::string_view text, const std::string& file_name);
-/// Reads a file of at most `max_file_bytes`. Throws parse_error.
-std::string read_file(const std::string& path);
 /// Reads and parses a file. Throws parse_error, also for I/O errors.
 parsed_drill load(const std::string& path);
 

@@ -4,10 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
-#include <fstream>
 #include <set>
 
 namespace troupe::testkit::drills {
@@ -208,8 +204,8 @@ action read_action(const std::string& name, reader& in) {
 
 void parser::parse_line(std::string_view line) {
   ++line_;
-  if (bytes_ + line.size() > max_file_bytes)
-    throw_error(location(), fmt::format("the drill exceeds {} bytes", max_file_bytes));
+  if (bytes_ + line.size() > drill_file.max_bytes())
+    throw_error(location(), fmt::format("the drill exceeds {} bytes", drill_file.max_bytes()));
   bytes_ += line.size() + 1;
   parse_title(line);
   check_text(line);
@@ -295,21 +291,6 @@ void parser::check_names(const statement& stmt) {
     check(client_names_, step->client, "no request from client");
   if (const auto* step = std::get_if<expect_reply_count>(&stmt.action))
     check(client_names_, step->client, "no request from client");
-}
-
-std::string read_file(const std::string& path) {
-  std::error_code ignored;
-  if (std::filesystem::is_directory(path, ignored))
-    throw parse_error(fmt::format("{}: is a directory", path));
-  std::ifstream file(path, std::ios::binary);
-  if (!file)
-    throw parse_error(fmt::format("{}: {}", path, std::strerror(errno)));
-  std::string text(max_file_bytes + 1, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  if (text.size() > max_file_bytes)
-    throw parse_error(fmt::format("{}: file exceeds {} bytes", path, max_file_bytes));
-  return text;
 }
 
 std::string format_ids(const std::vector<replica_id>& ids) {
@@ -433,6 +414,10 @@ std::string first_rounds_of(const statement& stmt, std::uint64_t rounds) {
   return fmt::format("first {} round{} of {}", rounds, rounds == 1 ? "" : "s", whole);
 }
 
-parsed_drill load(const std::string& path) { return parse(read_file(path), path); }
+parsed_drill load(const std::string& path) try {
+  return parse(disk::read_file(path, drill_file), path);
+} catch (const disk::input_error& error) {
+  throw parse_error(error.what());
+}
 
 } // namespace troupe::testkit::drills

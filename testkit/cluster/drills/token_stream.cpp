@@ -35,6 +35,18 @@ std::optional<std::uint64_t> to_number(std::string_view text) {
   return value;
 }
 
+/// Explains the first character, which begins no token.
+std::string describe_unexpected(std::string_view rest) {
+  const auto is_ascii = [](char ch) { return static_cast<unsigned char>(ch) < 0x80; };
+  if (!is_ascii(rest.front()))
+    return fmt::format("unexpected {}: outside straight double quotes and comments, a drill has only ASCII",
+                       quote({rest.begin(), std::ranges::find_if(rest, is_ascii)}));
+  const bool is_fraction = rest.size() > 1 && rest[0] == '.' && is_digit(rest[1]);
+  return fmt::format("unexpected character {}: {}", quote(rest.substr(0, 1)),
+                     is_fraction ? "a drill has only whole numbers, such as 1500 ms for 1.5 s"
+                                 : "a drill has words, whole numbers, and other text in double quotes");
+}
+
 } // namespace
 
 void throw_error(const source_position& where, const std::string& what) {
@@ -65,7 +77,7 @@ token_stream::token_stream(std::string_view line, source_position where) : where
     else if (line.starts_with(".."))
       length = 2;
     else if (punctuation.find(ch) == punctuation.npos)
-      throw_error(fmt::format("unexpected character {}", quote(line.substr(0, 1))));
+      throw_error(describe_unexpected(line));
     tokens_.push_back({std::string(line.substr(0, length)), false});
     line.remove_prefix(length);
   }

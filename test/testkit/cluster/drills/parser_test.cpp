@@ -190,7 +190,7 @@ TEST_CASE("drill: a syntax error is one line with file and line number") {
         "s.txt:2: a duration must be a number and unit up to an hour, such as 20 us, 500 ms, 2 s or 1 min");
   CHECK(has(line_error("wait 61 min"), "up to an hour"));
   CHECK(has(line_error("wait 99999999999999999999 s"), "up to an hour"));
-  CHECK(line_error("elect ;") == "s.txt:2: unexpected character \";\"");
+  CHECK(line_error("elect ;").starts_with("s.txt:2: unexpected character \";\": a drill has words"));
   CHECK(has(line_error("expect nothing"), "s.txt:2: unknown expectation"));
   CHECK(has(line_error("expect role 1: king"), "unknown role \"king\"; expected one of: follower, "));
   CHECK(line_error("expect 2 vote_request") == "s.txt:2: \"in\" is missing at the end of the line");
@@ -229,7 +229,7 @@ TEST_CASE("drill: an impossible initial state is rejected") {
 
 TEST_CASE("drill: missing files, directories and binary data are rejected") {
   CHECK(file_error("/nowhere/at all") == "/nowhere/at all: No such file or directory");
-  CHECK(file_error("/") == "/: is a directory");
+  CHECK(file_error("/") == "/: Is a directory");
   CHECK(error_of(std::string("start 3\0replicas", 16)) == "s.txt:1: invalid byte 0x00 in column 8");
   CHECK(error_of("start 3 replicas\n# \x80\x80") == "s.txt:2: invalid UTF-8");
   CHECK(error_of("\x7f"
