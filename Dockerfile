@@ -16,7 +16,7 @@ RUN /troupe/scripts/run --version && cmake --install /troupe/build/release --com
 
 FROM docker.io/library/debian:13-slim
 RUN apt-get update -qq \
-  && apt-get install -y -qq --no-install-recommends libcaf-core0.17t64 libfmt10 libisal2 \
+  && apt-get install -y -qq --no-install-recommends libcaf-core0.17t64 libedit2 libfmt10 libisal2 \
     make python3 python-is-python3 tini \
   && rm -r /var/lib/apt/lists/* \
   && install --directory --owner nobody --group nogroup /work

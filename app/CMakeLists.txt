@@ -7,6 +7,7 @@ troupe_library(troupe_command_line PRECOMPILE cli
   SOURCES command_line.cpp output_file.cpp
   PUBLIC CLI11::CLI11 fmt::fmt troupe_input_file troupe_protocol)
 target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/generated)
+target_link_libraries(troupe_command_line PRIVATE troupe_protocol)
 
 troupe_library(troupe_trace_input PRECOMPILE cli UNOPTIMIZED SOURCES trace_file.cpp trace_input.cpp PUBLIC troupe_command_line troupe_trace)
 

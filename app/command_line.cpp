@@ -282,7 +282,7 @@ int run_program(const std::string& name, int error_status, const std::function<i
   } catch (const std::exception& error) {
     reason = error.what();
   }
-  std::fputs(fmt::format("{}: {}\n", name, one_line(reason)).c_str(), stderr);
+  std::fputs(fmt::format("{}: {}\n", name, printable(one_line(reason), std::string::npos)).c_str(), stderr);
   return error_status;
 }
 

@@ -1,6 +1,7 @@
 #include "app/trace_input.hpp"
 
 #include "app/output_file.hpp"
+#include "app/print.hpp"
 #include "app/trace_file.hpp"
 
 #include <algorithm>
@@ -15,7 +16,7 @@ namespace {
 using run_files = std::vector<trace::recording>;
 
 void warn(std::FILE* out, const std::string& path, std::string_view text) {
-  fmt::print(out, "{}{}: {}\n", out == stderr ? program_name() + ": " : "", path, text);
+  app::print(out, "{}{}: {}\n", out == stderr ? program_name() + ": " : "", path, text);
 }
 
 /// A file hides the traces whose names begin with its own.
@@ -53,7 +54,7 @@ double length_of(const run_files& files) {
 }
 
 void list_runs(const std::vector<run_files>& runs) {
-  fmt::print(stderr, "run  start (UTC)          length (s)  requests  leaders  files\n");
+  app::print(stderr, "run  start (UTC)          length (s)  requests  leaders  files\n");
   for (std::size_t number = 0; const auto& files : runs) {
     std::size_t requests = 0;
     std::size_t leaders = 0;
@@ -62,7 +63,7 @@ void list_runs(const std::vector<run_files>& runs) {
         requests += trace::requests_in(record).size();
         leaders += record.raft.contains(R"("role":"leader")") ? 1 : 0;
       }
-    fmt::print(stderr, "{:>3}  {:<19} {:>11.1f} {:>9} {:>8}  {}{}\n", ++number, format_date(files),
+    app::print(stderr, "{:>3}  {:<19} {:>11.1f} {:>9} {:>8}  {}{}\n", ++number, format_date(files),
                length_of(files), requests, leaders, files.front().path,
                files.size() > 1 ? fmt::format(" and {} more", files.size() - 1) : "");
   }

@@ -30,11 +30,12 @@ troupe_library(troupe_protocol INSTALL
     types.cpp
     utf8.cpp
     quote.cpp
+    quote_syntax.cpp
     random_source.cpp
     state_checksum.cpp
     raft/membership_planner.cpp
   PUBLIC fmt::fmt troupe_boost
-  PRIVATE troupe_xxhash)
+  PRIVATE troupe_rapidjson troupe_xxhash)
 
 # What a cluster on a real network needs besides Raft: addresses, founding, time, and the monitoring of connections.
 troupe_library(troupe_cluster_protocol INSTALL

@@ -4,6 +4,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <utility>
+
 namespace troupe {
 
 namespace {
@@ -14,20 +17,38 @@ struct escaping {
   bool non_ascii;
 };
 
+/// The size of the first character if it controls a terminal, ends a line or reorders the text; otherwise 0.
+std::size_t control_size(std::string_view text) {
+  if (const auto first = static_cast<unsigned char>(text.front()); first < 0x80)
+    return first < 0x20 || first == 0x7F ? 1 : 0;
+  constexpr std::pair<std::string_view, std::string_view> ranges[] = {
+      {"\xC2\x80", "\xC2\x9F"},         // U+0080 to U+009F
+      {"\xE2\x80\xA8", "\xE2\x80\xAE"}, // U+2028 to U+202E NOLINT(misc-misleading-bidirectional)
+      {"\xE2\x81\xA6", "\xE2\x81\xA9"}, // U+2066 to U+2069 NOLINT(misc-misleading-bidirectional)
+  };
+  for (const auto& [low, high] : ranges)
+    if (const auto start = text.substr(0, low.size()); low <= start && start <= high)
+      return start.size();
+  return 0;
+}
+
 std::string escape_bytes(std::string_view text, escaping rules) {
   constexpr std::string_view controls = "\n\r\t\a\b";
   constexpr std::string_view letters = "nrtab";
   std::string out;
-  for (const char ch : text) {
+  out.reserve(text.size());
+  for (std::size_t at = 0, control_end = 0; at < text.size(); ++at) {
+    const char ch = text[at];
     const auto byte = static_cast<unsigned char>(ch);
+    control_end = std::max(control_end, at + control_size(text.substr(at)));
     if (rules.quotes && (ch == '"' || ch == '\\'))
       out += {'\\', ch};
+    else if (at >= control_end && (byte < 0x80 || !rules.non_ascii))
+      out += ch;
     else if (rules.by_letter.find(ch) != controls.npos)
       out += {'\\', letters[controls.find(ch)]};
-    else if (byte < 0x20 || byte == 0x7F || (byte >= 0x80 && rules.non_ascii))
-      out += fmt::format("\\x{:02x}", byte);
     else
-      out += ch;
+      out += fmt::format("\\x{:02x}", byte);
   }
   return out;
 }

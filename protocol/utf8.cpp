@@ -1,5 +1,8 @@
 #include "protocol/utf8.hpp"
 
+#include <rapidjson/encodings.h>
+#include <rapidjson/memorystream.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -8,57 +11,30 @@
 namespace troupe {
 namespace {
 
-/// The length of the sequence at `offset`, or 0 if it is malformed (Unicode, table 3-7).
-std::size_t sequence_length(std::string_view text, std::size_t offset) {
-  const auto byte = [&](std::size_t index) -> unsigned {
-    return offset + index < text.size() ? static_cast<unsigned char>(text[offset + index]) : 0U;
-  };
-  const auto is_continuation = [&](std::size_t index) { return (byte(index) & 0xC0U) == 0x80U; };
-  const unsigned first = byte(0);
-  if (first < 0x80) {
-    return 1;
-  }
-  if (first >= 0xC2 && first <= 0xDF) {
-    return is_continuation(1) ? 2 : 0;
-  }
-  if (first >= 0xE0 && first <= 0xEF) {
-    const unsigned low = first == 0xE0 ? 0xA0 : 0x80;
-    const unsigned high = first == 0xED ? 0x9F : 0xBF;
-    return byte(1) >= low && byte(1) <= high && is_continuation(2) ? 3 : 0;
-  }
-  if (first >= 0xF0 && first <= 0xF4) {
-    const unsigned low = first == 0xF0 ? 0x90 : 0x80;
-    const unsigned high = first == 0xF4 ? 0x8F : 0xBF;
-    return byte(1) >= low && byte(1) <= high && is_continuation(2) && is_continuation(3) ? 4 : 0;
-  }
-  return 0;
+/// Fast path for ASCII: skips eight bytes at a time. Returns false if the next eight are not all ASCII.
+bool skip_ascii(rapidjson::MemoryStream& in) {
+  std::uint64_t bytes = 0;
+  if (in.size_ - in.Tell() < sizeof bytes)
+    return false;
+  std::memcpy(&bytes, in.src_, sizeof bytes);
+  if ((bytes & 0x8080808080808080U) != 0)
+    return false;
+  in.src_ += sizeof bytes;
+  return true;
 }
 
-/// Fast path for ASCII: checks eight bytes at a time.
-bool eight_ascii_bytes(std::string_view text, std::size_t offset) {
-  std::uint64_t bytes = 0;
-  if (text.size() - offset < sizeof bytes) {
-    return false;
-  }
-  std::memcpy(&bytes, text.data() + offset, sizeof bytes);
-  return (bytes & 0x8080808080808080U) == 0;
-}
+/// RapidJSON's validator copies what it reads to a stream.
+struct discarding_stream {
+  void Put(char) {}
+};
 
 } // namespace
 
 bool is_utf8(std::string_view text) {
-  std::size_t offset = 0;
-  while (offset < text.size()) {
-    if (eight_ascii_bytes(text, offset)) {
-      offset += 8;
-      continue;
-    }
-    const std::size_t bytes = sequence_length(text, offset);
-    if (bytes == 0) {
+  discarding_stream out;
+  for (rapidjson::MemoryStream in(text.data(), text.size()); in.Tell() < text.size();)
+    if (!skip_ascii(in) && !rapidjson::UTF8<>::Validate(in, out))
       return false;
-    }
-    offset += bytes;
-  }
   return true;
 }
 

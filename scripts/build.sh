@@ -15,10 +15,10 @@
 # shellcheck shell=sh disable=SC1091,SC2034,SC2120  # without server/, its file and its callers are missing
 
 base_libraries="libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev libisal-dev libzstd-dev \
-zlib1g-dev"
+libedit-dev"
 base_packages="g++ cmake ninja-build $base_libraries"
 node_packages="libssl-dev openssl"
-test_packages="doctest-dev librapidcheck-dev python3 $node_packages"
+test_packages="doctest-dev librapidcheck-dev zlib1g-dev python3 $node_packages"
 root=$(cd "$(dirname "$0")/.." && { [ -f third_party.cmake ] || cd ..; } && pwd) # also from server/scripts
 parts=tests server_libraries='' server_packages='' server_test_packages=''
 # shellcheck source=server/scripts/packages.sh

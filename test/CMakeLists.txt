@@ -50,7 +50,7 @@ target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 
 # End-to-end tests of the programs.
 troupe_test(test_programs IO_BOUND
-  LIBRARIES troupe_processes troupe_disk troupe_rapidjson
+  LIBRARIES troupe_processes troupe_disk troupe_libedit troupe_rapidjson
   RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica c_probe cpp_probe
        user_tests held_clock)
 troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.cpp)

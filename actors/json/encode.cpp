@@ -5,6 +5,7 @@
 #include "actors/json/text_request.hpp"
 #include "actors/json/writer.hpp"
 #include "protocol/base64.hpp"
+#include "protocol/utf8.hpp"
 
 namespace troupe::json {
 namespace {
@@ -95,7 +96,8 @@ struct reply_writer {
 
   void operator()(const client_ok& ok) {
     write(ok.id, types::ok, leader, [&](json_writer& writer) {
-      if (ok.result)
+      // The id comes from the log too, which may hold any bytes.
+      if (ok.result && is_utf8(*ok.result) && is_utf8(ok.id.client) && is_utf8(ok.id.mid))
         writer.member(keys::value, *ok.result);
       else
         writer.member(keys::reply_lost, true);
@@ -117,10 +119,7 @@ struct reply_writer {
 
 /// Replaces a reply that cannot be sent with one that has no value or reason.
 struct strip_payload {
-  // The id of this reply comes from the log, which may hold any bytes.
-  client_reply operator()(const client_ok& ok) const {
-    return client_ok{{to_utf8(ok.id.client), to_utf8(ok.id.mid)}, std::nullopt};
-  }
+  client_reply operator()(const client_ok& ok) const { return client_ok{ok.id, std::nullopt}; }
   client_reply operator()(const client_redirect& redirect) const { return redirect; }
   client_reply operator()(const client_fail& fail) const { return client_fail{fail.id, ""}; }
 };
@@ -147,7 +146,7 @@ void codec::encode(const peer_message& message, replica_id to, replica_id leader
 void codec::encode(const client_reply& reply, replica_id leader, std::string& out) const {
   reply_writer write{replicas_, leader, out};
   std::visit(write, reply);
-  if (out.size() > limits_.max_datagram_bytes || !is_utf8(out)) {
+  if (out.size() > limits_.max_datagram_bytes) {
     std::visit(write, std::visit(strip_payload{}, reply));
   }
 }

@@ -1,6 +1,7 @@
 #include "actors/json/writer.hpp"
 
 #include "actors/json/rapidjson.hpp"
+#include "protocol/utf8.hpp"
 
 namespace troupe::json {
 
@@ -72,6 +73,9 @@ void json_writer::null() {
 }
 
 void json_writer::string(std::string_view text) {
+  std::string repaired;
+  if (!is_utf8(text))
+    text = repaired = to_utf8(text);
   // An empty view may hold a null pointer, which RapidJSON rejects.
   const char* const data = text.empty() ? "" : text.data();
   impl_->write([=](auto& out) { out.String(data, static_cast<rapidjson::SizeType>(text.size())); });

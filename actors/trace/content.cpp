@@ -98,7 +98,7 @@ std::string bytes_of(std::string_view traced) {
 }
 
 void write_sentence(json_writer& writer, std::string_view text) {
-  writer.string(to_utf8(text.size() > max_text_bytes ? truncate_text(text) : text));
+  writer.string(text.size() > max_text_bytes ? truncate_text(text) : text);
 }
 
 void write_real(json_writer& writer, double value) {

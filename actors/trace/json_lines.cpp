@@ -2,7 +2,6 @@
 
 #include "actors/json/writer.hpp"
 #include "actors/trace/binary_records.hpp"
-#include "protocol/utf8.hpp"
 
 namespace troupe::trace {
 
@@ -16,7 +15,7 @@ std::string format(const header& metadata) {
   writer.member("program", metadata.program);
   writer.member("mode", metadata.mode);
   if (!metadata.scenario.empty())
-    writer.member("scenario", to_utf8(metadata.scenario));
+    writer.member("scenario", metadata.scenario);
   if (!metadata.replica.empty())
     writer.member("replica", metadata.replica);
   writer.key("replicas");
@@ -38,7 +37,7 @@ std::string format(const header& metadata) {
     writer.key("date");
     writer.signed_number(metadata.date.ms);
   }
-  writer.member("command", to_utf8(metadata.command));
+  writer.member("command", metadata.command);
   writer.end_object();
   return line += '\n';
 }

@@ -5,6 +5,7 @@
 #include "app/check/command.hpp"
 #include "app/check/history_report.hpp"
 #include "app/output_file.hpp"
+#include "app/print.hpp"
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/transactions/read.hpp"
 
@@ -134,9 +135,9 @@ exit_status status_of(const checked_file& file) {
 
 void print_verdict(const checked_file& file, const history_options& options) {
   if (!file.error.empty())
-    std::fputs(fmt::format("troupe-check: {}\n", format_error(file)).c_str(), stderr);
+    app::print(stderr, "troupe-check: {}\n", format_error(file));
   else if (options.json != "-")
-    std::fputs(format_text(file).c_str(), stdout);
+    app::print("{}", app::lines{format_text(file)});
   std::fflush(stdout);
 }
 

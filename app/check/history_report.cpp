@@ -2,6 +2,7 @@
 
 #include "actors/json/writer.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "protocol/utf8.hpp"
 #include "testkit/check/history/describe.hpp"
 #include "testkit/check/history/write.hpp"
@@ -26,22 +27,22 @@ std::string indented(std::string_view text) {
   return out;
 }
 
-/// The option as a shell needs it. A value that cannot be printed as it is must be filled in by the user.
+/// The value always has quotes, which show where it ends. A long one is left for the user to fill in.
 std::string initial_value_option(const std::string& value) {
-  if (printable(value) != value)
+  if (value.size() > max_shown_bytes)
     return "it as --initial-value";
-  std::string quoted;
-  for (const char letter : value)
-    quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
-  return fmt::format("--initial-value '{}'", quoted);
+  const auto word = shell_word(value);
+  return word == value ? fmt::format("--initial-value '{}'", value) : "--initial-value " + word;
 }
+
+std::string printable_path(const checked_file& file) { return printable(file.path, file.path.size()); }
 
 std::string_view verdict_of(const transactions::check_result& result) {
   return result.is_strictly_serializable() ? "strictly serializable" : "not strictly serializable";
 }
 
 std::string format_txn_result(const checked_file& file) {
-  auto text = fmt::format("{}: {}\n", file.path, verdict_of(*file.txn_result));
+  auto text = fmt::format("{}: {}\n", printable_path(file), verdict_of(*file.txn_result));
   for (const auto& anomaly : file.txn_result->anomalies)
     text += indented(describe(anomaly));
   if (!file.txn_result->is_shortest)
@@ -100,8 +101,8 @@ void put_verdict(json_writer& out, const checked_file& file) {
 }
 
 void put(json_writer& out, const checked_file& file) {
-  // A path can contain arbitrary bytes, but JSON must be UTF-8.
-  out.member("file", is_utf8(file.path) ? file.path : printable(file.path, file.path.size()));
+  // Unlike question marks, escapes tell two such files apart.
+  out.member("file", is_utf8(file.path) ? file.path : printable_path(file));
   if (!file.error.empty()) {
     out.member("error", file.error);
     if (file.error_line > 0)
@@ -121,12 +122,12 @@ void put(json_writer& out, const checked_file& file) {
 
 std::string format_text(const checked_file& file) {
   if (!file.missing_success.empty())
-    return fmt::format("{}: {}\n  {}\n", file.path, to_string(verdict::unknown),
+    return fmt::format("{}: {}\n  {}\n", printable_path(file), to_string(verdict::unknown),
                        file.missing_success + nothing_to_check);
   if (file.txn_result)
     return format_txn_result(file);
   const auto& result = file.result;
-  auto text = fmt::format("{}: {}\n", file.path, to_string(result.verdict));
+  auto text = fmt::format("{}: {}\n", printable_path(file), to_string(result.verdict));
   if (result.counterexample) {
     const auto time_unit = file.format == history::format::troupe ? history::time_unit::counter
                                                                   : history::time_unit::line_numbers;

@@ -7,6 +7,7 @@
 #include "actors/trace/traced_request.hpp"
 #include "app/check/command.hpp"
 #include "app/key_value_marker.hpp"
+#include "app/print.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -20,33 +21,33 @@ namespace {
 void print_log_summary(const disk::posix_file_system& files, const disk::log_identity& identity,
                        const disk::recovery_result& recovered) {
   const bool in_use = files.is_locked_by_other_process();
-  fmt::print("log of replica {} of {}{}\n", to_string(identity.self), disk::format_members(identity.cluster),
+  app::print("log of replica {} of {}{}\n", to_string(identity.self), disk::format_members(identity.cluster),
              in_use ? " (in use, contents may change)" : "");
-  fmt::print("term {}, voted for {}\n", recovered.state.hard_state.term.value,
+  app::print("term {}, voted for {}\n", recovered.state.hard_state.term.value,
              recovered.state.hard_state.voted_for == no_replica
                  ? "none"
                  : to_string(recovered.state.hard_state.voted_for));
   if (recovered.state.snapshot)
-    fmt::print("snapshot up to entry {} of term {}: {} bytes, {} compressed\n", recovered.base.index.value,
+    app::print("snapshot up to entry {} of term {}: {} bytes, {} compressed\n", recovered.base.index.value,
                recovered.base.term.value, recovered.state.snapshot->data->size(),
                recovered.state.snapshot->data->stored_size());
   if (recovered.state.entries.empty())
-    fmt::print("no entries{}\n", recovered.state.snapshot ? " after the snapshot" : "");
+    app::print("no entries{}\n", recovered.state.snapshot ? " after the snapshot" : "");
   else
-    fmt::print("entries {} to {}, terms {} to {}\n", recovered.state.entries.front()->index.value,
+    app::print("entries {} to {}, terms {} to {}\n", recovered.state.entries.front()->index.value,
                recovered.state.entries.back()->index.value, recovered.state.entries.front()->term.value,
                recovered.state.entries.back()->term.value);
   if (recovered.state.commit > recovered.base.index)
-    fmt::print("commit index at least {}\n", recovered.state.commit.value);
+    app::print("commit index at least {}\n", recovered.state.commit.value);
   for (const auto& segment : recovered.segments)
-    fmt::print("  {}: {}, {}, {}, {} of them entries{}\n", disk::segment_name(segment.number),
+    app::print("  {}: {}, {}, {}, {} of them entries{}\n", disk::segment_name(segment.number),
                app::pluralize(segment.bytes, "byte"), app::pluralize(segment.batches, "batch"),
                app::pluralize(segment.records, "record"), segment.entries,
                segment.entries > 0 ? fmt::format(" up to {}", segment.last_entry.value) : "");
   for (const auto& name : recovered.obsolete_files)
-    fmt::print("  {}: {}\n", name, in_use ? "incomplete or obsolete" : "obsolete");
+    app::print("  {}: {}\n", name, in_use ? "incomplete or obsolete" : "obsolete");
   if (recovered.torn_at)
-    fmt::print("{}: at byte {}: incomplete batch of {} bytes: {}\n",
+    app::print("{}: at byte {}: incomplete batch of {} bytes: {}\n",
                files.path_of(disk::segment_name(recovered.segments.back().number)), *recovered.torn_at,
                recovered.torn_bytes,
                in_use ? "write in progress" : "torn write from a crash; recovery will truncate it");
@@ -60,7 +61,7 @@ void print_entry(const raft::entry& entry, trace::entry_packer pack_entry) {
   std::string line;
   json::json_writer writer(line);
   trace::printer<raft::entry>::print(in, writer);
-  fmt::print("{}\n", line);
+  std::puts(line.c_str());
 }
 
 void require_log(disk::posix_file_system& files, const std::string& directory) {
@@ -77,7 +78,7 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
   try {
     disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
     if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files)) {
-      fmt::print("{}: the node has lost data and has not rejoined yet: {}\n", directory, marker->evidence);
+      app::print("{}: the node has lost data and has not rejoined yet: {}\n", directory, marker->evidence);
       return check_failed;
     }
     require_log(files, directory);
@@ -94,7 +95,7 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
         print_entry(*entry, pack_entry);
     return check_passed;
   } catch (const disk::log_damaged& error) {
-    fmt::print("{}\n", error.evidence());
+    app::print("{}\n", error.evidence());
     return check_failed;
   } catch (const disk::disk_error& error) {
     throw usage_error(error.what());

@@ -1,6 +1,7 @@
 // troupe-check trace: checks a trace for Raft invariant violations and for linearizability.
 
 #include "app/check/command.hpp"
+#include "app/print.hpp"
 #include "app/trace_input.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
@@ -42,7 +43,7 @@ std::string describe(const trace::trace_record& record, std::int64_t start_time)
 }
 
 exit_status report_unknown(std::string_view reason) {
-  fmt::print("linearizability: unknown: {}\n", reason);
+  app::print("linearizability: unknown: {}\n", reason);
   return check_unknown;
 }
 
@@ -53,7 +54,7 @@ exit_status report_pass(const trace::timeline& merged, const trace::client_histo
     return report_unknown(damage);
   if (const auto reason = trace::find_missing_success(clients); !reason.empty())
     return report_unknown(reason + ", so there is nothing to check");
-  fmt::print("{} client operations: {}\n", std::max(clients.observations.size(), clients.operations.size()),
+  app::print("{} client operations: {}\n", std::max(clients.observations.size(), clients.operations.size()),
              verdict);
   return check_passed;
 }
@@ -61,19 +62,19 @@ exit_status report_pass(const trace::timeline& merged, const trace::client_histo
 /// Log replay also covers commands that the register model does not.
 exit_status check_by_replay(const trace::timeline& merged, const trace::client_history& clients) {
   if (clients.has_log_gaps) {
-    fmt::print("replies: unknown: an installed snapshot contains entries that are in no trace\n");
+    app::print("replies: unknown: an installed snapshot contains entries that are in no trace\n");
     return check_unknown;
   }
   const auto [violations, unknown_reason] = trace::replay_log(merged, clients);
   if (!unknown_reason.empty()) {
-    fmt::print("replies: unknown: {}\n", unknown_reason);
+    app::print("replies: unknown: {}\n", unknown_reason);
     return check_unknown;
   }
   if (violations.empty())
     return report_pass(merged, clients, "linearizable in log order");
-  fmt::print("{} client operations: not linearizable\n", clients.observations.size());
+  app::print("{} client operations: not linearizable\n", clients.observations.size());
   for (const auto& violation : violations)
-    fmt::print("{}\n", violation);
+    app::print("{}\n", violation);
   return check_failed;
 }
 
@@ -86,11 +87,11 @@ exit_status check_linearizability(const trace::timeline& merged, const trace::cl
     return report_pass(merged, clients, to_string(result.verdict));
   if (result.verdict == history::verdict::not_linearizable && clients.has_log_gaps)
     return report_unknown("an installed snapshot contains entries that are in no trace");
-  fmt::print("{} client operations: {}\n", clients.operations.size(), to_string(result.verdict));
+  app::print("{} client operations: {}\n", clients.operations.size(), to_string(result.verdict));
   if (result.counterexample)
-    fmt::print("{}\n", result.counterexample->message);
+    app::print("{}\n", result.counterexample->message);
   if (!result.unknown_reason.empty())
-    fmt::print("{}; {}\n", result.unknown_reason,
+    app::print("{}; {}\n", result.unknown_reason,
                result.is_out_of_memory
                    ? "convert the trace with `troupe-trace export --to history`, and give "
                      "`troupe-check history` a higher --memory"
@@ -119,11 +120,11 @@ bool report_violation(const trace::timeline& merged) {
   const auto violation = trace::find_violation(merged);
   if (!violation)
     return false;
-  fmt::print("violation: {}\n", violation->description);
+  app::print("violation: {}\n", violation->description);
   for (const auto* record : violation->events)
     if (record)
-      fmt::print("  {}\n", describe(*record, merged.start_time()));
-  fmt::print("{}", trace::format_facts(trace::explain_failure(merged)));
+      app::print("  {}\n", describe(*record, merged.start_time()));
+  app::print("{}", app::lines{trace::format_facts(trace::explain_failure(merged))});
   return true;
 }
 
@@ -131,7 +132,7 @@ exit_status check_actors(const trace::timeline& merged, bool is_corrupt, double 
   auto clients = trace::in_background([&] { return trace::history_of(merged); });
   if (report_violation(merged))
     return check_failed;
-  fmt::print("{} events: no Raft invariant violated{}\n", merged.records().size(),
+  app::print("{} events: no Raft invariant violated{}\n", merged.records().size(),
              is_corrupt ? " before the corrupt record" : "");
   return check_client_history(merged, clients.get(), limit_s);
 }
@@ -141,7 +142,7 @@ exit_status check_network(const trace::timeline& merged, double limit_s) {
   const bool has_violation = report_violation(merged);
   auto status = check_unknown;
   if (std::ranges::none_of(merged.records(), trace::has_body))
-    fmt::print("unknown: the trace has neither actor messages nor message bodies\n");
+    app::print("unknown: the trace has neither actor messages nor message bodies\n");
   else if (!merged.find(1) || merged.find(1)->event == "begin")
     report_unknown("the trace is missing the start of the run");
   else

@@ -1,6 +1,7 @@
 #include "app/replica/arguments.hpp"
 
 #include "app/replication_option.hpp"
+#include "protocol/quote_syntax.hpp"
 
 #include <fmt/format.h>
 
@@ -92,7 +93,7 @@ std::string replay_command(int argc, char** argv, const raft::options& options) 
     if (arg == "--trace")
       ++i;
     else if (!arg.starts_with("--trace="))
-      text += fmt::format(" {}", arg);
+      text += fmt::format(" {}", shell_word(arg));
   }
   if (text.find(" --replication") == text.npos)
     text += replication_argument(options.replication);

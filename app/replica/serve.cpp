@@ -11,6 +11,8 @@
 #include "app/replica/start_record.hpp"
 #include "app/replica/tracing.hpp"
 #include "app/version.hpp"
+#include "protocol/quote.hpp"
+#include "protocol/utf8.hpp"
 
 #include <boost/asio/signal_set.hpp>
 #include <fmt/format.h>
@@ -35,8 +37,8 @@ using actors::log_level;
 /// blocking.
 void log_line(const std::string& id, const std::string& text) {
   static std::mutex mutex;
-  auto line = fmt::format("{}: {}", id, text);
-  line.resize(std::min<std::size_t>(line.size(), PIPE_BUF - 1));
+  auto line = fmt::format("{}: {}", id, printable(text, text.size()));
+  line.resize(utf8_boundary(line, std::min<std::size_t>(line.size(), PIPE_BUF - 1)));
   line.push_back('\n');
   const std::lock_guard lock(mutex);
   pollfd out{STDERR_FILENO, POLLOUT, 0};

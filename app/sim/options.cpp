@@ -96,6 +96,8 @@ std::string_view transport_name(const course::scenario& config) {
 course::scenario load_scenario(const std::string& name_or_path, std::string_view transport) {
   auto config = course::load_scenario(
       name_or_path, json::parse_transport(transport).value_or(json::transport_kind::datagram));
+  config.name =
+      printable(config.name, config.name.size()); // it comes from a file's name, and heads every report
   set_transport(config, transport);
   const auto is_cas = [](const auto& request) { return request.kind == history::operation_kind::cas; };
   if (config.format == course::message_format::course && config.workload &&

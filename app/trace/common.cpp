@@ -1,6 +1,8 @@
 #include "app/trace/command.hpp"
 
+#include "app/print.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/utf8.hpp"
 #include "testkit/check/trace/observed_run.hpp"
 
 #include <cstdio>
@@ -74,16 +76,13 @@ std::string describe(const trace::trace_record& record) {
 std::string ellipsize(std::string text, std::size_t max_bytes) {
   if (text.size() <= max_bytes)
     return text;
-  auto at = max_bytes;
-  while ((static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U)
-    --at;
-  return text.substr(0, at) + "...";
+  return text.substr(0, utf8_boundary(text, max_bytes)) + "...";
 }
 
 std::string format_decisions(const trace::trace_record& record, std::size_t indent) {
   std::string lines;
   for (const auto& sentence : trace::describe_decisions(record))
-    lines += fmt::format("\n{:{}}{}", "", indent, sentence);
+    lines += fmt::format("\n{:{}}{}", "", indent, app::shown(sentence));
   return lines;
 }
 
@@ -101,7 +100,7 @@ void print_member_names(const trace::timeline& timeline) {
   for (const auto& [id, name] : timeline.member_names())
     line += fmt::format("{}{} is {}", line.empty() ? "members: " : ", ", printable(id), printable(name));
   if (!line.empty())
-    fmt::print("{}\n", line);
+    app::print("{}\n", line);
 }
 
 } // namespace troupe::trace_app

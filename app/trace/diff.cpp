@@ -1,6 +1,7 @@
 // troupe-trace diff: finds where two traces with the same seed diverge.
 
 #include "app/output_file.hpp"
+#include "app/print.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace_file.hpp"
 #include "testkit/check/trace/completeness.hpp"
@@ -79,18 +80,18 @@ exit_status diff(const diff_options& options) {
       throw usage_error("the traces have no events, so there is nothing to compare");
     if (const auto damage = trace::find_damage(trace::read(trimmed(text_a), options.path_a)); !damage.empty())
       throw usage_error(damage + ", so the runs cannot be compared");
-    fmt::print("traces are identical ({} events)\n", i - 1);
+    app::print("traces are identical ({} events)\n", i - 1);
     return success;
   }
   if (const auto run_a = describe_run(header_a), run_b = describe_run(header_b); run_a != run_b)
-    fmt::print("traces are from different runs: A is {}, B is {}\n", run_a, run_b);
+    app::print("traces are from different runs: A is {}, B is {}\n", run_a, run_b);
   const auto* const place = i < lines_a.size() ? lines_a[i].data() : text_a.data() + text_a.size();
-  fmt::print("traces diverge at line {}, after {} identical events\n",
+  app::print("traces diverge at line {}, after {} identical events\n",
              1 + std::count(text_a.data(), place, '\n'), i - 1);
   for (auto before = i > context_lines ? i - context_lines : 1; before < i; ++before)
-    fmt::print("    {}\n", format_line(lines_a[before], header_a.start_time));
-  fmt::print("A:  {}\n", i < lines_a.size() ? format_line(lines_a[i], header_a.start_time) : "(end of file)");
-  fmt::print("B:  {}\n", i < lines_b.size() ? format_line(lines_b[i], header_b.start_time) : "(end of file)");
+    app::print("    {}\n", format_line(lines_a[before], header_a.start_time));
+  app::print("A:  {}\n", i < lines_a.size() ? format_line(lines_a[i], header_a.start_time) : "(end of file)");
+  app::print("B:  {}\n", i < lines_b.size() ? format_line(lines_b[i], header_b.start_time) : "(end of file)");
   return not_found;
 }
 

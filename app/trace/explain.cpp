@@ -1,8 +1,10 @@
 // troupe-trace explain: prints the causes and effects of an event or a request.
 
+#include "app/print.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/trace/parallel.hpp"
@@ -42,8 +44,8 @@ struct explain_options {
 std::string format_step(const trace::timeline& timeline, const trace_record& record, std::int64_t since) {
   constexpr std::size_t decision_indent = 23; // below the event's id
   return fmt::format("{} +{:<10} #{:<6} {:<14} {}{}", format_seconds(record.begin - timeline.start_time()),
-                     format_duration(record.begin - since), record.id, location_of(record),
-                     ellipsize(describe(record), max_description_bytes),
+                     format_duration(record.begin - since), record.id, app::shown(location_of(record)),
+                     app::shown(ellipsize(describe(record), max_description_bytes)),
                      format_decisions(record, decision_indent));
 }
 
@@ -54,9 +56,10 @@ void print_path(const trace::timeline& timeline, const std::vector<const trace_r
   while (first + 1 < path.size() && path[first]->begin < since)
     ++first;
   if (first > 0)
-    fmt::print("  ({} earlier causes omitted; see explain --event {})\n", first, path[first]->id);
+    app::print("  ({} earlier causes omitted; see explain --event {})\n", first, path[first]->id);
   for (std::size_t i = first; i < path.size(); ++i)
-    fmt::print("  {}\n", format_step(timeline, *path[i], i == 0 ? path[i]->begin : path[i - 1]->begin));
+    app::print("  {}\n",
+               app::lines{format_step(timeline, *path[i], i == 0 ? path[i]->begin : path[i - 1]->begin)});
 }
 
 /// Lists the parts that have at least a fiftieth of the time.
@@ -67,11 +70,11 @@ void print_delays(const std::vector<trace::delay>& delays) {
     total += part.ns;
   for (std::size_t n = 0; n < delays.size(); ++n)
     if (n < max_lines && 50 * delays[n].ns >= total)
-      fmt::print("  {:>10}  {}\n", format_duration(delays[n].ns), delays[n].text);
+      app::print("  {:>10}  {}\n", format_duration(delays[n].ns), delays[n].text);
     else
       rest += delays[n].ns;
   if (rest > 0)
-    fmt::print("  {:>10}  shorter steps\n", format_duration(rest));
+    app::print("  {:>10}  shorter steps\n", format_duration(rest));
 }
 
 void print_effects(const trace::timeline& timeline, const trace_record& record, int depth,
@@ -80,10 +83,10 @@ void print_effects(const trace::timeline& timeline, const trace_record& record, 
     if (remaining == 0)
       return;
     if (--remaining == 0) {
-      fmt::print("  (more omitted)\n");
+      app::print("  (more omitted)\n");
       return;
     }
-    fmt::print("  {:{}}{}\n", "", 2 * depth, format_step(timeline, *effect, record.begin));
+    app::print("  {:{}}{}\n", "", 2 * depth, app::lines{format_step(timeline, *effect, record.begin)});
     if (effect->from != "timer") // a timer starts an unrelated chain
       print_effects(timeline, *effect, depth + 1, remaining);
   }
@@ -94,19 +97,19 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
   const auto violation = std::ranges::find(timeline.records(), "violation", &trace_record::event);
   if (violation != timeline.records().end() && &*violation == &record)
     if (const auto facts = trace::explain_failure(timeline); !facts.empty()) {
-      fmt::print("{}\n{}", describe(record), trace::format_facts(facts));
+      app::print("{}\n{}", describe(record), app::lines{trace::format_facts(facts)});
       return success;
     }
-  fmt::print("causes of #{}:\n", record.id);
+  app::print("causes of #{}:\n", record.id);
   const auto path = timeline.path_to(record);
   print_path(timeline, path, path_begin);
-  fmt::print("that took {}\n", format_duration(record.begin - path.front()->begin));
+  app::print("that took {}\n", format_duration(record.begin - path.front()->begin));
   print_delays(trace::delay_finder(timeline).explain(record, path.front()->begin));
-  fmt::print("effects:\n");
+  app::print("effects:\n");
   auto remaining = max_effects;
   print_effects(timeline, record, 0, remaining);
   if (remaining == max_effects)
-    fmt::print("  none recorded\n");
+    app::print("  none recorded\n");
   return success;
 }
 
@@ -201,10 +204,10 @@ void print_records(const trace::timeline& timeline, const std::vector<const trac
                          : std::min(related.size(), static_cast<std::size_t>(related.rend() - last_reply) +
                                                         max_events_after_reply);
   for (std::size_t i = 0; i < count; ++i)
-    fmt::print("  {}\n",
-               format_step(timeline, *related[i], i == 0 ? related[i]->begin : related[i - 1]->begin));
+    app::print("  {}\n", app::lines{format_step(timeline, *related[i],
+                                                i == 0 ? related[i]->begin : related[i - 1]->begin)});
   if (count < related.size())
-    fmt::print("  ({} events after the reply omitted)\n", related.size() - count);
+    app::print("  ({} events after the reply omitted)\n", related.size() - count);
 }
 
 /// Prints the causal path from each attempt to each of its replies.
@@ -212,7 +215,7 @@ void print_reply_paths(const trace::timeline& timeline, const trace::request& as
   for (const auto& [record, given] : asked.steps) {
     if (given == trace::answer::none || record->kind != event_kind::message)
       continue;
-    fmt::print("causal path to {}:\n", given == trace::answer::ok       ? "client_ok"
+    app::print("causal path to {}:\n", given == trace::answer::ok       ? "client_ok"
                                        : given == trace::answer::failed ? "client_fail"
                                                                         : "client_redirect");
     auto path = timeline.path_to(*record);
@@ -229,14 +232,14 @@ void print_answer(const trace::timeline& timeline, const trace::delay_finder& fi
                   const trace::request& asked) {
   const auto& made = asked.decisive();
   if (!asked.has_latency())
-    return fmt::print("{} was answered at {}, but the files do not show when it was sent\n",
+    return app::print("{} was answered at {}, but the files do not show when it was sent\n",
                       printable(made.mid), format_seconds(asked.ended_at() - timeline.start_time()));
-  fmt::print("{} was sent at {}, and answered after {}\n", printable(made.mid),
+  app::print("{} was sent at {}, and answered after {}\n", printable(made.mid),
              format_seconds(asked.began_at() - timeline.start_time()), format_duration(asked.latency()));
   print_delays(finder.explain(asked));
   if (timeline.has_nodes() && made.arrival->kind == event_kind::message &&
       made.arrival->replica != asked.client)
-    fmt::print("the files do not show that the reply has reached {}\n", asked.client);
+    app::print("the files do not show that the reply has reached {}\n", asked.client);
 }
 
 /// Prints the campaigns and step-downs up to the request's last reply, which are the usual reason for a
@@ -252,11 +255,11 @@ void print_leadership_changes(const trace::timeline& timeline,
   for (const auto* record = related.front(); record <= last; ++record)
     for (const auto& made : record->decisions)
       if (trace::changes_leadership(made.what) && ++count <= max_lines)
-        fmt::print("{}  {} #{:<6} {}\n", count == 1 ? "meanwhile:\n" : "",
+        app::print("{}  {} #{:<6} {}\n", app::lines{count == 1 ? "meanwhile:\n" : ""},
                    format_seconds(record->begin - timeline.start_time()), record->id,
                    trace::describe(made, parse_replica_id(record->replica).value_or(no_replica), namer));
   if (count > max_lines)
-    fmt::print("  ({} more; see show --why)\n", count - max_lines);
+    app::print("  ({} more; see show --why)\n", count - max_lines);
 }
 
 /// Says what became of a request that has no `ok` reply.
@@ -281,13 +284,13 @@ std::string describe_outcome(const trace::timeline& timeline, const trace::reque
 void print_last_seen(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
                      const trace::request* asked) {
   const auto* last = related.back();
-  fmt::print("{}; last event:\n  {}\n", describe_outcome(timeline, asked),
-             format_step(timeline, *last, last->begin));
+  app::print("{}; last event:\n  {}\n", describe_outcome(timeline, asked),
+             app::lines{format_step(timeline, *last, last->begin)});
   for (const auto* record : related)
     if (record->kind == event_kind::network && !trace::is_delivered(*record))
-      fmt::print("message {} between {} and {}:\n  {}\n",
+      app::print("message {} between {} and {}:\n  {}\n",
                  record->outcome == "dead" ? "lost (receiver down)" : record->outcome.view(), record->from,
-                 record->to, format_step(timeline, *record, record->begin));
+                 record->to, app::lines{format_step(timeline, *record, record->begin)});
 }
 
 /// Returns false if no record mentions the request.
@@ -300,7 +303,7 @@ bool explain_request(const trace::timeline& timeline, const trace::delay_finder&
     return false;
   print_member_names(timeline);
   if (asked && asked->attempts.size() > 1)
-    fmt::print("the client sent it {} times, as {}\n", asked->attempts.size(), fmt::join(mids, ", "));
+    app::print("the client sent it {} times, as {}\n", asked->attempts.size(), fmt::join(mids, ", "));
   const bool has_succeeded = asked && asked->outcome() == trace::answer::ok;
   if (has_succeeded)
     print_answer(timeline, finder, *asked);
@@ -308,10 +311,10 @@ bool explain_request(const trace::timeline& timeline, const trace::delay_finder&
     print_last_seen(timeline, related, asked);
   print_leadership_changes(timeline, related);
   if (has_succeeded && timeline.has_actors() && !options.is_verbose) {
-    fmt::print("--verbose lists its {} events\n", related.size());
+    app::print("--verbose lists its {} events\n", related.size());
     return true;
   }
-  fmt::print("related events:\n");
+  app::print("related events:\n");
   print_records(timeline, related);
   if (asked)
     print_reply_paths(timeline, *asked);
@@ -334,11 +337,11 @@ exit_status explain(const explain_options& options) {
     const trace::request_list requests(timeline);
     const auto found = find_requests(requests, {options.id, options.client});
     if (event && !found.empty())
-      fmt::print("{0} is also the id of an event; for that, use explain --event {0}\n", options.id);
+      app::print("{0} is also the id of an event; for that, use explain --event {0}\n", options.id);
     if (found.size() > 1) {
-      fmt::print("{} clients sent a request {}; choose one with:\n", found.size(), options.id);
+      app::print("{} clients sent a request {}; choose one with:\n", found.size(), options.id);
       for (const auto* const asked : found)
-        fmt::print("  --client {}  {}\n", asked->client,
+        app::print("  --client {}  {}\n", shell_word(std::string(asked->client)),
                    printable(fmt::to_string(fmt::join(asked->command, " ")), max_description_bytes));
       return bad_input;
     }
@@ -347,7 +350,7 @@ exit_status explain(const explain_options& options) {
   }
   if (event)
     return explain_event(timeline, *event);
-  fmt::print("no event or request matches {}\n", options.id);
+  app::print("no event or request matches {}\n", options.id);
   return not_found;
 }
 

@@ -1,6 +1,7 @@
 // troupe-trace show: prints a trace as a human-readable log.
 
 #include "actors/json/directory.hpp"
+#include "app/print.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
 #include "app/trace_file.hpp"
@@ -66,7 +67,7 @@ class printer {
       const auto sentences = trace::describe_decisions(record, namer_);
       for (std::size_t i = 0; i < sentences.size(); ++i)
         if (!is_routine(record.decisions[i]))
-          fmt::print("{}{}\n", prefix, sentences[i]);
+          app::print("{}{}\n", prefix, sentences[i]);
       return true;
     }
     const auto self = parse_replica_id(record.replica);
@@ -75,11 +76,10 @@ class printer {
                             describe(record));
     if (!options_.no_truncate)
       line = ellipsize(std::move(line), max_line_bytes);
-    line += format_decisions(record, prefix.size());
+    line = app::shown(line) + format_decisions(record, prefix.size());
     if (color_)
-      fmt::print("{}\n", fmt::styled(line, style_of(record)));
-    else
-      fmt::print("{}\n", line);
+      line = fmt::format(style_of(record), "{}", line);
+    app::print("{}\n", app::lines{line, color_});
     return true;
   }
 
@@ -175,7 +175,7 @@ exit_status show(show_options options) {
   const auto& timeline = options.input.read();
   resolve_replicas(options.filter.replicas, timeline.member_names());
   for (const auto& file : timeline.files())
-    fmt::print("{}: {} {}{}\n", file.path, file.mode, file.scenario.empty() ? file.replica : file.scenario,
+    app::print("{}: {} {}{}\n", file.path, file.mode, file.scenario.empty() ? file.replica : file.scenario,
                file.command.empty() ? "" : fmt::format(", seed {}, replay: {}", file.seed, file.command));
   print_member_names(timeline);
   printer out(options, timeline.start_time(), namer_of_nodes(timeline));
@@ -183,7 +183,7 @@ exit_status show(show_options options) {
   for (const auto& record : timeline.records())
     any_matched = out.print(record) || any_matched;
   if (!any_matched)
-    fmt::print(stderr, "troupe-trace: none of the {} events matches\n", timeline.records().size());
+    app::print(stderr, "troupe-trace: none of the {} events matches\n", timeline.records().size());
   return any_matched ? success : not_found;
 }
 

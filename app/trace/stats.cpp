@@ -1,6 +1,7 @@
 // troupe-trace stats: prints summary statistics of a run.
 
 #include "actors/json/writer.hpp"
+#include "app/print.hpp"
 #include "app/trace/command.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/check/trace/delays.hpp"
@@ -239,52 +240,52 @@ trace_stats compute_stats(const trace::timeline& timeline) {
 }
 
 void print_distribution(const std::string& name, const distribution& latency) {
-  fmt::print("  {:<14} {:>8} {:>12} {:>12} {:>12}\n", name, latency.samples.size(),
+  app::print("  {:<14} {:>8} {:>12} {:>12} {:>12}\n", name, latency.samples.size(),
              format_duration(latency.percentile(50)), format_duration(latency.percentile(99)),
              format_duration(latency.percentile(100)));
 }
 
 void print_latencies(const latency_stats& latency) {
-  fmt::print("latency of answered requests:\n  {:<14} {:>8} {:>12} {:>12} {:>12}\n", "stage", "requests",
+  app::print("latency of answered requests:\n  {:<14} {:>8} {:>12} {:>12} {:>12}\n", "stage", "requests",
              "p50", "p99", "max");
   for (const auto& [name, stage] : latency.stages)
     print_distribution(name, stage);
   print_distribution("all", latency.total);
   const auto& cause = latency.slowest_cause;
-  fmt::print("  the slowest was {}{}\n", printable(latency.slowest_mid),
+  app::print("  the slowest was {}{}\n", printable(latency.slowest_mid),
              cause ? fmt::format(", with {} for this: {}", format_duration(cause->ns), cause->text) : "");
 }
 
 void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
   if (!stats.latency.total.samples.empty())
     print_latencies(stats.latency);
-  fmt::print("elections: {}\n", stats.elections);
+  app::print("elections: {}\n", stats.elections);
   for (const auto& period : stats.leader_periods) {
     const auto id = parse_replica_id(period.leader);
-    fmt::print("  term {:<4} {} is leader from {} {}\n", period.term, id ? namer(*id) : period.leader,
+    app::print("  term {:<4} {} is leader from {} {}\n", period.term, id ? namer(*id) : period.leader,
                format_seconds(period.from - stats.start_time),
                period.to == 0 ? "to the end"
                               : fmt::format("to {}", format_seconds(period.to - stats.start_time)));
     if (period.is_from_before_trace)
-      fmt::print("            it was already leading when its trace began\n");
+      app::print("            it was already leading when its trace began\n");
     if (!period.campaigned_because.empty())
-      fmt::print("            it campaigned because {}\n", period.campaigned_because);
+      app::print("            it campaigned because {}\n", period.campaigned_because);
     if (!period.ended_because.empty())
-      fmt::print("            that ended because {}\n", period.ended_because);
+      app::print("            that ended because {}\n", period.ended_because);
   }
   if (!stats.messages.empty())
-    fmt::print("messages handled by actors:\n");
+    app::print("messages handled by actors:\n");
   for (const auto& [type, count] : stats.messages)
-    fmt::print("  {:<20} {:>8}\n", type, count);
+    app::print("  {:<20} {:>8}\n", type, count);
   if (!stats.depths.empty())
-    fmt::print("maximum mailbox depth:\n");
+    app::print("maximum mailbox depth:\n");
   for (const auto& [actor, count] : stats.depths)
-    fmt::print("  {:<16} {:>6}\n", actor, count);
+    app::print("  {:<16} {:>6}\n", actor, count);
   if (!stats.links.empty())
-    fmt::print("network messages:\n");
+    app::print("network messages:\n");
   for (const auto& [link, types] : stats.links)
     for (const auto& [type, count] : types)
-      fmt::print("  {:<12} {:<28} {:>8}\n", link, type, count);
+      app::print("  {:<12} {:<28} {:>8}\n", link, type, count);
 }
 
 void write_slowest(json::json_writer& out, const latency_stats& latency) {
@@ -337,7 +338,7 @@ void print_json(trace_stats& stats) {
     });
     out.member("largest_depths", stats.depths);
   });
-  fmt::print("{}", text);
+  std::fputs(text.c_str(), stdout);
 }
 
 } // namespace
@@ -353,7 +354,7 @@ void add_stats(CLI::App& app, exit_status& status) {
     if (!options->json)
       print_member_names(timeline);
     if (const auto missing = trace::missing_members(timeline.files()); !missing.empty())
-      fmt::print(stderr, "troupe-trace: there is no file of {}, so a leader may be missing\n", missing);
+      app::print(stderr, "troupe-trace: there is no file of {}, so a leader may be missing\n", missing);
     options->json ? print_json(stats) : print_text(stats, namer_of_nodes(timeline));
     status = success;
   });

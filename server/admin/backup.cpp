@@ -2,6 +2,8 @@
 
 #include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
+#include "app/print.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "server/admin/backup_directory.hpp"
 #include "server/admin/backup_download.hpp"
 #include "server/admin/backup_set.hpp"
@@ -26,13 +28,13 @@ struct backup_arguments {
 
 void print_set(const std::vector<backup_manifest>& manifests) {
   for (std::size_t n = 0; n < manifests.size(); ++n)
-    fmt::print("{}: up to {}\n", shard_directory_name(n), describe_backup(manifests[n]));
+    app::print("{}: up to {}\n", shard_directory_name(n), describe_backup(manifests[n]));
 }
 
 void print_backup(const backup_manifest& manifest, const std::string& directory) {
-  fmt::print("Backup complete and verified up to {}. Later writes are not included.\n"
+  app::print("Backup complete and verified up to {}. Later writes are not included.\n"
              "To use it: troupe-admin restore {} DATA_DIR\n",
-             describe_backup(manifest), directory);
+             describe_backup(manifest), shell_word(directory));
 }
 
 void back_up_node(const backup_arguments& arguments) {
@@ -40,16 +42,16 @@ void back_up_node(const backup_arguments& arguments) {
     throw app::usage_error("--force needs a data directory, not HOST:PORT");
   const auto node = arguments.from.server();
   if (backup_download download(node); slots_of_backup(download.header()) == nullptr || node.is_one_shard) {
-    fmt::print(stderr, "Backing up {} from {}\n", app::pluralize(download.header().keys, "key"),
+    app::print(stderr, "Backing up {} from {}\n", app::pluralize(download.header().keys, "key"),
                node.address);
     const auto manifest = write_backup(download.header(), download, arguments.to);
     download.confirm();
     return print_backup(manifest, arguments.to);
   }
   print_set(back_up_shards(node, arguments.to));
-  fmt::print("Backup complete and verified: it has every slot once. Later writes are not included.\n"
+  app::print("Backup complete and verified: it has every slot once. Later writes are not included.\n"
              "To use it: troupe-admin restore {} DIR\n",
-             arguments.to);
+             shell_word(arguments.to));
 }
 
 void back_up_directory(const backup_arguments& arguments) {
@@ -60,9 +62,9 @@ void back_up_directory(const backup_arguments& arguments) {
   const auto view = state.take_backup();
   print_backup(write_backup(view.header, *view.data, arguments.to), arguments.to);
   if (!log.damage.empty())
-    fmt::print("Warning: the backup may lack writes, because of this damage: {}\n", log.damage);
+    app::print("Warning: the backup may lack writes, because of this damage: {}\n", log.damage);
   if (disk::has_peers(files, log.owner))
-    fmt::print(
+    app::print(
         "Its last entry has term {}. Among the backups of several nodes, restore the one with the highest "
         "term, and among those the one with the highest index.\n",
         view.header.term.value);
@@ -82,25 +84,25 @@ int run_verify(const std::string& directory) {
   try {
     if (is_backup_set(directory)) {
       print_set(verify_backup_set(directory));
-      fmt::print("{} is an intact set of backups: it has every slot once.\n", directory);
+      app::print("{} is an intact set of backups: it has every slot once.\n", directory);
       return 0;
     }
-    fmt::print("{} is an intact backup up to {}.\n", directory,
+    app::print("{} is an intact backup up to {}.\n", directory,
                describe_backup(verify_backup(directory).manifest));
     return 0;
   } catch (const disk::disk_error& error) {
-    fmt::print("{}\n", error.what());
+    app::print("{}\n", error.what());
     return 1;
   }
 }
 
 void print_start_advice(const std::string& directory, const cluster::backup_header& header) {
   const auto* const slots = slots_of_backup(header);
-  fmt::print("To use it: troupe-server --data {}{}\nFor a cluster, add --initial-cluster, and start the "
+  app::print("To use it: troupe-server --data {}{}\nFor a cluster, add --initial-cluster, and start the "
              "other nodes with empty directories.\n",
-             directory, slots != nullptr ? " --topology sharded" : "");
+             shell_word(directory), slots != nullptr ? " --topology sharded" : "");
   if (slots != nullptr)
-    fmt::print(
+    app::print(
         "It is a new shard with {}, and knows no other shard until CLUSTER MEET. If it replaces a shard, "
         "first remove that one with CLUSTER FORGET NAME FORCE.\n",
         describe_slots(*slots));
@@ -110,14 +112,14 @@ void run_restore(const std::string& from, const std::string& to) {
   require_safe_target(to, from);
   if (is_backup_set(from)) {
     print_set(restore_backup_set(from, to));
-    fmt::print("Restored. Start the first node of each shard with --topology sharded --data {}/shard-N, and "
+    app::print("Restored. Start the first node of each shard with --topology sharded --data {}/shard-N, and "
                "its other "
                "nodes with empty directories. Then introduce each shard to the first with CLUSTER MEET.\n",
-               to);
+               shell_word(to));
     return;
   }
   const auto source = verify_backup(from);
-  fmt::print("Restored the state up to {}.\n", describe_backup(restore_backup(source, to)));
+  app::print("Restored the state up to {}.\n", describe_backup(restore_backup(source, to)));
   print_start_advice(to, source.manifest.header);
 }
 

@@ -1,5 +1,6 @@
 #include "server/admin/backup_download.hpp"
 
+#include "app/print.hpp"
 #include "protocol/added_field.hpp"
 #include "server/store/reply.hpp"
 
@@ -39,7 +40,7 @@ void backup_download::confirm() const {
     const auto age = (std::chrono::steady_clock::now() - started_at_) / std::chrono::seconds(1);
     node.execute({"TROUPE", "BACKUP", "DONE", std::to_string(age)});
   } catch (const std::exception& error) {
-    fmt::print(stderr, "Warning: the backup is complete, but the cluster has not recorded its time: {}\n",
+    app::print(stderr, "Warning: the backup is complete, but the cluster has not recorded its time: {}\n",
                error.what());
   }
 }

@@ -3,6 +3,7 @@
 #include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "app/command_line.hpp"
+#include "app/print.hpp"
 #include "server/admin/backup_download.hpp"
 #include "server/admin/import/server_group.hpp"
 
@@ -77,7 +78,7 @@ download_list open_covering_downloads(const endpoint& node) {
                                            "troupe-admin status",
                                            node.address, flaw, attempt));
     if (attempt == 1)
-      fmt::print(stderr, "A slot is moving: {}. Trying again.\n", flaw);
+      app::print(stderr, "A slot is moving: {}. Trying again.\n", flaw);
     downloads.clear();
     std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
@@ -140,7 +141,7 @@ std::vector<backup_manifest> back_up_shards(const endpoint& node, const std::str
   std::uint64_t keys = 0;
   for (const auto& download : downloads)
     keys += download->header().keys;
-  fmt::print(stderr, "Backing up {} from {} of {}\n", app::pluralize(keys, "key"),
+  app::print(stderr, "Backing up {} from {} of {}\n", app::pluralize(keys, "key"),
              app::pluralize(downloads.size(), "shard"), node.address);
   std::vector<backup_manifest> manifests;
   publish_set(directory, downloads.size(), [&](const std::string& set) {

@@ -1,5 +1,6 @@
 #include "actors/disk/durable_paths.hpp"
 #include "actors/net/tls_files.hpp"
+#include "app/print.hpp"
 #include "server/admin/subcommands.hpp"
 
 #include <fmt/format.h>
@@ -163,7 +164,7 @@ int make_certificates(const certificates_arguments& arguments) {
     write(ca, files);
   for (const auto& name : arguments.names)
     write(issue_certificate(name, &ca), net::certificate_files(arguments.directory, name));
-  fmt::print(
+  app::print(
       "For peers, copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"
       "For clients (--tls-cert and --tls-key), use another directory than for peers, and so another CA: "
       "any certificate of the peers' CA can join the cluster.\n",

@@ -1,6 +1,7 @@
 // troupe-admin: the tools that operate a cluster. Each subcommand has its own source file.
 
 #include "actors/disk/input_file.hpp"
+#include "app/print.hpp"
 #include "server/admin/subcommands.hpp"
 #include "server/common/option_advice.hpp"
 #include "server/common/process.hpp"
@@ -82,7 +83,7 @@ int run_admin(int argc, char** argv) {
   add_import_commands(app, status);
   add_certificates_command(app, status);
   if (argc == 3 && std::string_view(argv[1]) == "--fill-reference") { // for server/scripts/reference
-    fmt::print("{}", fill_admin_reference(app, disk::read_file(argv[2], {"a page"})));
+    app::print("{}", app::lines{fill_admin_reference(app, disk::read_file(argv[2], {"a page"}))});
     return 0;
   }
   // This callback precedes that of the subcommand.

@@ -1,4 +1,6 @@
 #include "actors/disk/posix_file_system.hpp"
+#include "app/print.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "server/admin/backup.hpp"
 #include "server/admin/backup_directory.hpp"
 #include "server/admin/entry_summary.hpp"
@@ -56,13 +58,14 @@ std::string format_write_line(write_position position, std::string_view time, co
 
 void list_history(disk::log_history& history) {
   if (history.spans().empty())
-    fmt::print("The log has no entries that can be undone.\n");
+    app::print("The log has no entries that can be undone.\n");
   for (const auto& range : history.spans()) {
-    fmt::print("Entries {} to {}. Times are UTC.\n", range.first.value, range.last.value);
+    app::print("Entries {} to {}. Times are UTC.\n", range.first.value, range.last.value);
     read_with_offset(history, range, [](const raft::entry& entry, std::chrono::milliseconds unix_offset) {
       write_position position{entry.index};
       for (const auto& summary : summarize_entry(entry, false)) {
-        fmt::print("{}", format_write_line(position, format_utc(entry.time, unix_offset), summary));
+        app::print("{}",
+                   app::lines{format_write_line(position, format_utc(entry.time, unix_offset), summary)});
         ++position.offset;
       }
     });
@@ -146,12 +149,12 @@ void print_left_out(disk::log_history& history, write_position before, bool is_a
                                      summaries[offset]);
       }
     });
-  fmt::print("Left out: {} to {} ({} {}, {}). Times are UTC.\n{}", format_position(before),
+  app::print("Left out: {} to {} ({} {}, {}). Times are UTC.\n{}", format_position(before),
              history.spans().back().last.value, entries, entries == 1 ? "entry" : "entries",
-             app::pluralize(operations, "keyspace operation"), lines);
+             app::pluralize(operations, "keyspace operation"), app::lines{lines});
   if (is_abridged && writes > max_listed_writes)
-    fmt::print("  and {} more: add --dry-run to list all\n", writes - max_listed_writes);
-  fmt::print("Some of these may be uncommitted, and another node's log may be longer.\n");
+    app::print("  and {} more: add --dry-run to list all\n", writes - max_listed_writes);
+  app::print("Some of these may be uncommitted, and another node's log may be longer.\n");
 }
 
 void recover_before(disk::log_history& history, const disk::log_identity& owner, write_position before,
@@ -163,7 +166,7 @@ void recover_before(disk::log_history& history, const disk::log_identity& owner,
   const auto view = state.take_backup();
   if (!arguments.is_dry_run)
     write_backup(view.header, *view.data, arguments.to);
-  fmt::print("{} the state up to {}{}.\n", arguments.is_dry_run ? "Would recover" : "Recovered",
+  app::print("{} the state up to {}{}.\n", arguments.is_dry_run ? "Would recover" : "Recovered",
              describe_end(view.header),
              splits_entry
                  ? fmt::format(", with only {} of that entry", app::pluralize(before.offset, "write"))
@@ -171,7 +174,7 @@ void recover_before(disk::log_history& history, const disk::log_identity& owner,
   // A deposed leader may hold entries that the cluster has replaced.
   if (const auto next = std::max(history.commit(), state.base()) + 1;
       next <= last && arguments.term == term_number{})
-    fmt::print("Warning: the state includes entries {} to {}, which this node does not know to be committed. "
+    app::print("Warning: the state includes entries {} to {}, which this node does not know to be committed. "
                "Add --term to verify them.\n",
                next.value, last.value);
 }
@@ -215,7 +218,7 @@ int run_recover(const recover_arguments& arguments) {
   std::fflush(stdout); // even decoding the offending entry might crash
   print_left_out(history, before, !arguments.is_dry_run);
   if (!arguments.is_dry_run)
-    fmt::print("To use it: troupe-admin restore {} DATA_DIR\n", arguments.to);
+    app::print("To use it: troupe-admin restore {} DATA_DIR\n", shell_word(arguments.to));
   return 0;
 }
 

@@ -1,5 +1,5 @@
 #include "actors/json/writer.hpp"
-#include "protocol/utf8.hpp"
+#include "app/print.hpp"
 #include "server/admin/import/progress.hpp"
 #include "server/admin/login_options.hpp"
 #include "server/admin/slot_coverage.hpp"
@@ -237,18 +237,18 @@ void print_members(const cluster_report& report) {
       widths[n] = std::max(widths[n], row[n].size());
   for (const auto& row : rows) {
     for (std::size_t n = 0; n < widths.size(); ++n)
-      fmt::print("{:{}}  ", row[n], widths[n]);
-    fmt::print("{}\n", row.back());
+      app::print("{:{}}  ", row[n], widths[n]);
+    app::print("{}\n", row.back());
   }
   if (!report.leader_not_preferred_reason.empty())
-    fmt::print("the leader is not the preferred one: {}\n", report.leader_not_preferred_reason);
-  fmt::print("\n");
+    app::print("the leader is not the preferred one: {}\n", report.leader_not_preferred_reason);
+  app::print("\n");
 }
 
 void print_verdict(const cluster_report& report, const std::string& details) {
-  fmt::print("{}{}\n", resp::health_name(report.health), details);
+  app::print("{}{}\n", resp::health_name(report.health), details);
   for (const auto& problem : report.problems)
-    fmt::print("  {}\n", problem);
+    app::print("  {}\n", problem);
 }
 
 void print_text(const cluster_report& report) {
@@ -261,7 +261,7 @@ void print_text(const cluster_report& report) {
 
 void print_move(std::string_view direction, const std::optional<open_move>& move) {
   if (move)
-    fmt::print("slot {} is moving {} shard {} ({})\n", move->slot, direction, move->shard, move->phase);
+    app::print("slot {} is moving {} shard {} ({})\n", move->slot, direction, move->shard, move->phase);
 }
 
 std::string describe_size(const listed_shard& listed) {
@@ -275,11 +275,11 @@ void print_text(const cluster_report& total, const std::vector<shard_report>& sh
   std::int64_t keys = 0;
   for (const auto& [listed, group] : shards) {
     keys += listed.keys.value_or(0);
-    fmt::print("shard {}: {}, {}, {}\n", listed.name, resp::health_name(group.health),
+    app::print("shard {}: {}, {}, {}\n", listed.name, resp::health_name(group.health),
                describe_slots(listed.slots), describe_size(listed));
     print_move("to", listed.move_out);
     print_move("from", listed.move_in);
-    group.members.empty() ? fmt::print("\n") : print_members(group);
+    group.members.empty() ? app::print("\n") : print_members(group);
   }
   const bool are_all_counted =
       std::ranges::all_of(shards, [](const shard_report& shard) { return shard.listed.keys.has_value(); });
@@ -344,7 +344,7 @@ void print_json(const cluster_report& report, const std::vector<shard_report>& s
     });
   }
   out.end_object();
-  fmt::print("{}\n", to_utf8(text));
+  std::puts(text.c_str());
 }
 
 struct status_arguments {

@@ -1,5 +1,6 @@
 #include "server/common/crash_report.hpp"
 
+#include "protocol/quote_syntax.hpp"
 #include "server/common/logging.hpp"
 
 #include <fmt/format.h>
@@ -169,7 +170,7 @@ void exit_for_lack_of_memory() {
 }
 
 void install_crash_report(const std::string& data_dir) {
-  crashed_data_dir = data_dir;
+  crashed_data_dir = data_dir.empty() ? "" : shell_word(data_dir);
   struct sigaction action {};
   action.sa_sigaction = on_fatal_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;

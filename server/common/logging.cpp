@@ -1,6 +1,7 @@
 #include "server/common/logging.hpp"
 
 #include "actors/json/writer.hpp"
+#include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
 
 #include <poll.h>
@@ -94,7 +95,7 @@ spdlog::level::level_enum to_spdlog(actors::log_level level) {
 
 std::string to_json_string(const std::string& text) {
   std::string quoted;
-  json::json_writer(quoted).string(to_utf8(text));
+  json::json_writer(quoted).string(text);
   return quoted;
 }
 
@@ -104,8 +105,10 @@ std::function<void(actors::log_level, const std::string&)>
 make_logger(actors::log_level threshold, log_format format, const std::string& node) {
   const message_encoder encode = [format, prefix = "\"node\":" + to_json_string(node) +
                                                    ",\"message\":"](const std::string& text) {
-    auto message = text.size() > max_message_bytes ? text.substr(0, max_message_bytes) + "..." : text;
-    return format == log_format::json ? prefix + to_json_string(message) : message;
+    const auto message = text.size() > max_message_bytes
+                             ? text.substr(0, utf8_boundary(text, max_message_bytes)) + "..."
+                             : text;
+    return format == log_format::json ? prefix + to_json_string(message) : printable(message, message.size());
   };
   const auto logger =
       std::make_shared<spdlog::async_logger>("troupe", std::make_shared<gap_reporting_sink>(encode),

@@ -12,7 +12,8 @@ namespace troupe::common {
 struct redis_habit {
   std::string_view names;  ///< separated by spaces; one that ends in a dash stands for all that begin with it
   std::string_view advice; ///< `{0}` stands for the dashes before an option
-  /// What a line of redis.conf becomes: `{0}` is its value, and `{1}` its name. May be empty.
+  /// What a line of redis.conf becomes: `{0}` is its value, `{1}` its name, and `{2}` its value for a shell.
+  /// May be empty.
   std::string_view equivalent{};
 };
 

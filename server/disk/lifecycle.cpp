@@ -1,6 +1,7 @@
 #include "server/disk/lifecycle.hpp"
 
 #include "actors/node/directory/founding.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "server/disk/backup_manifest.hpp"
 #include "server/disk/data_version.hpp"
 
@@ -57,7 +58,7 @@ std::string directory_of(const file_system& files) {
 std::string forced_recovery_hint(const file_system& files) {
   return fmt::format("`troupe-admin backup --force {} NEW_DIR` recovers what is readable, and may lose "
                      "acknowledged writes",
-                     directory_of(files));
+                     shell_word(directory_of(files)));
 }
 
 /// Without its list, a member that later lost its disk would come back as a second cluster.
@@ -66,7 +67,7 @@ std::string forced_recovery_hint(const file_system& files) {
       "{0} belongs to a cluster of several nodes: give --initial-cluster, with their names and peer "
       "addresses. "
       "To run a separate copy of its data, run `troupe-admin backup {0} BACKUP`, and restore that backup",
-      directory_of(files)));
+      shell_word(directory_of(files))));
 }
 
 void refuse_outdated_data(file_system& files) {
@@ -102,13 +103,13 @@ void refuse_backup(file_system& files) {
   if (file_exists(files, "shard-0") && !file_exists(files, identity_name))
     throw start_refused(fmt::format("{0} has a directory for each shard. If they are backups, first run "
                                     "`troupe-admin restore {0} DIR`. Start a node on each restored shard-N",
-                                    directory_of(files)));
+                                    shell_word(directory_of(files))));
   if (file_exists(files, restored_file) || !read_manifest(files))
     return;
   refuse_outdated_data(files); // `restore` would refuse it too
   throw start_refused(fmt::format("{0} is a backup, and a server would consume it. Run `troupe-admin restore "
                                   "{0} DATA_DIR`, and start the server with --data DATA_DIR",
-                                  directory_of(files)));
+                                  shell_word(directory_of(files))));
 }
 
 original_found::original_found(const std::string& directory, const std::string& address)
@@ -116,7 +117,7 @@ original_found::original_found(const std::string& directory, const std::string& 
           "{0} is a copy of the directory of a node that is still running{1}. To make a staging cluster, run "
           "`troupe-admin backup {0} BACKUP`, restore that on one node, and start the others with empty "
           "directories. To move the node instead, stop it first, and then copy its directory again",
-          directory, address.empty() ? "" : " at " + address)) {}
+          shell_word(directory), address.empty() ? "" : " at " + address)) {}
 
 // ---- serving
 

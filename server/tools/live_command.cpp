@@ -2,6 +2,7 @@
 
 #include "server/tools/live_command.hpp"
 
+#include "app/print.hpp"
 #include "server/store/text/numbers.hpp"
 #include "server/tools/background_load.hpp"
 #include "server/tools/failover_client.hpp"
@@ -81,7 +82,7 @@ void warn_if_unreachable(const target_cluster& servers) {
   for (std::size_t attempt = 0; attempt < servers.addresses.size(); ++attempt)
     if (conn.ensure_connected())
       return;
-  fmt::print(stderr, "No server accepts writes yet; still trying. Last error: {}\n",
+  app::print(stderr, "No server accepts writes yet; still trying. Last error: {}\n",
              conn.dial_error().empty() ? "no usable reply to ROLE. TLS is not supported" : conn.dial_error());
 }
 
@@ -198,7 +199,7 @@ class live_test {
 
   check::exit_status run() {
     if (options_.load.hostile_clients > 0)
-      fmt::print("The hostile clients have seed {}.\n", options_.load.seed);
+      app::print("The hostile clients have seed {}.\n", options_.load.seed);
     background_load load(options_.servers, options_.load);
     std::vector<std::jthread> clients;
     for (int n = 0; n < options_.clients; ++n)
@@ -212,7 +213,7 @@ class live_test {
     stopped_ = true;
     duration_ = now();
     clients.clear();
-    fmt::print("{}", load.stop());
+    app::print("{}", app::lines{load.stop()});
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
       throw app::usage_error("--heal: command failed");
     const auto verdict = check_results();
@@ -353,23 +354,23 @@ class live_test {
   }
 
   void report(const std::vector<anomaly>& anomalies) const {
-    fmt::print("{} clients in {:.0f} s{}: {} appends and {} increments acknowledged, {} reads completed, "
+    app::print("{} clients in {:.0f} s{}: {} appends and {} increments acknowledged, {} reads completed, "
                "{} transactions attempted.\n{} writes indeterminate. Maximum latency: {:.2f} s.\n",
                options_.clients, std::chrono::duration<double>(duration_).count(),
                options_.fault.empty() ? "" : ", " + app::pluralize(faults_, "fault"), appends_.ok.load(),
                increments_.ok.load(), reads_.ok.load(), transactions_.attempted(),
                appends_.unknown + increments_.unknown, std::chrono::duration<double>(max_latency_).count());
     if (options_.uses_scripts)
-      fmt::print("{} of the acknowledged writes were scripts.\n", scripts_ok_.load());
+      app::print("{} of the acknowledged writes were scripts.\n", scripts_ok_.load());
     if (redirects_ > 0)
-      fmt::print("The clients followed {}.\n", app::pluralize(redirects_, "redirect"));
+      app::print("The clients followed {}.\n", app::pluralize(redirects_, "redirect"));
     if (anomalies.empty())
-      fmt::print(
+      app::print(
           "No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
     for (const auto& anomaly : anomalies) {
-      fmt::print("\n{} ({})\n", anomaly.description, app::pluralize(anomaly.count, "time"));
+      app::print("\n{} ({})\n", anomaly.description, app::pluralize(anomaly.count, "time"));
       for (const auto& line : anomaly.example)
-        fmt::print("  {}\n", line);
+        app::print("  {}\n", line);
     }
   }
 

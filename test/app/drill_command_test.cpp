@@ -148,9 +148,16 @@ TEST_CASE("troupe-sim drill: at a prompt, a mistake changes nothing, and the sav
   REQUIRE(::unlockpt(terminal.get()) == 0);
   process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = ::ptsname(terminal.get())});
   drill.await_output("drill> ");
+#ifdef TROUPE_HAS_LIBEDIT
+  const std::string get_y = "\x1B[A\x7Fy"; // Up, and Backspace
+#else
+  const std::string get_y = "get y";
+#endif
   const std::string lines =
       "undo\nstate\nhelp\nstart 3 replicas\nlog leader: 1\ncommit 1: 5\nset replication all\nput "
-      "x=1\nelekt\ncrash 3\ncrash 2 3\nput x=2\nundo\nget x\n\x1B[A\x7Fy\nsave no/file\nsave "
+      "x=1\nelekt\ncrash 3\ncrash 2 3\nput x=2\nundo\nget x\n" +
+      get_y +
+      "\nsave no/file\nsave "
       "saved.txt\nstate\nquit\n";
   REQUIRE(::write(terminal.get(), lines.data(), lines.size()) == std::ssize(lines));
   CHECK(drill.wait() == 0);
@@ -163,5 +170,21 @@ TEST_CASE("troupe-sim drill: at a prompt, a mistake changes nothing, and the sav
   CHECK(saved.ends_with("expect reply you: ok \"\"\n"));
   CHECK(run_drill_command(dir, {"saved.txt"}).status == 0);
 }
+
+#ifdef TROUPE_HAS_LIBEDIT
+TEST_CASE("troupe-sim drill: at a prompt, Left moves by characters, Ctrl-C drops a line, and Ctrl-D ends") {
+  const temp_directory dir;
+  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  REQUIRE(::unlockpt(terminal.get()) == 0);
+  process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = ::ptsname(terminal.get())});
+  drill.await_output("drill> ");
+  const std::string keys =
+      "start 3 replicas\ncrash 1\x03put x=1 # \xC3\xBCz\x1B[D\x1B[D-\nsave saved.txt\n\x04";
+  REQUIRE(::write(terminal.get(), keys.data(), keys.size()) == std::ssize(keys));
+  CHECK(drill.wait() == 0);
+  CHECK(contains(drill.out(), "Ctrl-D ends the drill"));
+  CHECK(contains(file_contents(dir / "saved.txt"), "start 3 replicas\nput x=1 # -\xC3\xBCz\n"));
+}
+#endif
 
 } // namespace troupe::test::drill_command_test

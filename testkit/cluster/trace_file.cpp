@@ -1,5 +1,6 @@
 #include "testkit/cluster/trace_file.hpp"
 
+#include "protocol/quote_syntax.hpp"
 #include "testkit/cluster/current_test.hpp"
 #include "testkit/cluster/usage_checks.hpp"
 
@@ -34,19 +35,6 @@ std::string file_stem(std::string_view name) {
 }
 
 } // namespace
-
-std::string shell_word(const std::string& word) {
-  const auto is_plain = [](unsigned char letter) {
-    return std::isalnum(letter) != 0 ||
-           std::string_view("+,-./:=@_").find(static_cast<char>(letter)) != std::string_view::npos;
-  };
-  if (std::ranges::all_of(word, is_plain))
-    return word;
-  std::string quoted = "'";
-  for (const char letter : word)
-    quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
-  return quoted + "'";
-}
 
 void set_current_test(std::string name, std::string selector) {
   test_name = std::move(name);

@@ -15,8 +15,6 @@ std::function<void()> share_current_test();
 std::string create_trace_in_directory(std::uint64_t seed, std::string name = {});
 /// Tells the reader of a failure how to see this trace or, if `path` is empty, how to record one.
 std::string describe_trace(const std::string& path);
-/// Quotes a word for the shell, unless it needs no quotes.
-std::string shell_word(const std::string& word);
 
 /// The trace that a cluster records because of its option `trace_file`.
 class trace_file {

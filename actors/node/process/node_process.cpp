@@ -4,6 +4,7 @@
 
 #include "actors/clock_lag.hpp"
 #include "actors/node/problems.hpp"
+#include "protocol/quote.hpp"
 
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
@@ -379,7 +380,7 @@ void node::process::log(log_level level, const std::string& text) {
   const auto* const prefix = level == log_level::error     ? "error: "
                              : level == log_level::warning ? "warning: "
                                                            : "";
-  log_thread_.post([this, line = prefix + text] {
+  log_thread_.post([this, line = prefix + printable(text, text.size())] {
     --queued_log_lines_;
     if (const auto dropped = dropped_log_lines_.exchange(0); dropped > 0)
       log(log_level::warning, fmt::format("{} lines were dropped, because on_log was too slow", dropped));

@@ -1,6 +1,7 @@
 #include "app/sim/commands/chaos_session.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "app/print.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/reports/chaos_report.hpp"
 #include "app/sim/reports/output_files.hpp"
@@ -99,11 +100,11 @@ class chaos_session {
     print_totals(wall_time);
     const auto untested = failed_.empty() ? find_untested() : "";
     if (!untested.empty())
-      fmt::print("unknown: {}\n", untested);
+      app::print("unknown: {}\n", untested);
     if (interrupted)
-      fmt::print("interrupted after {} of {}\n", totals_.runs, app::pluralize(options_.runs, "run"));
+      app::print("interrupted after {} of {}\n", totals_.runs, app::pluralize(options_.runs, "run"));
     else if (totals_.runs < options_.runs)
-      fmt::print("stopped after {} (--max-failures)\n", app::pluralize(failed_.size(), "failure"));
+      app::print("stopped after {} (--max-failures)\n", app::pluralize(failed_.size(), "failure"));
     std::fflush(stdout);
     for (const auto& error : write_errors_)
       console_.line(fmt::format("{}: {}", app::program_name(), error));
@@ -212,7 +213,7 @@ class chaos_session {
     try_write(write_errors_, [&] {
       write_html_report(format(header) + trace::print(buffer.records()),
                         options_.trace.empty() ? header.scenario : options_.trace, options_.html);
-      fmt::print("wrote {}\n", options_.html);
+      app::print("wrote {}\n", options_.html);
     });
     return outcome;
   }
@@ -309,7 +310,7 @@ class chaos_session {
     for (const auto& [kind, count] : totals_.faults)
       faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", count, kind);
     const auto real_seconds = std::chrono::duration<double>(wall_time).count();
-    fmt::print(
+    app::print(
         "{} from seed {}: {} failed\n{} requests answered, {} {}; {} entries "
         "committed, {} of them membership changes\n{} messages, {} Raft steps, {} terms; faults: {}\nlongest "
         "recovery {:.3f} s; {:.0f} s of virtual time in {:.1f} s ({:.0f} times real time)\n",
@@ -319,7 +320,7 @@ class chaos_session {
         in_seconds(totals_.elapsed), real_seconds,
         in_seconds(totals_.elapsed) / std::max(real_seconds, 1e-9));
     if (subject_.schedules.shards > 0)
-      fmt::print("{} moves completed, {} cancelled\n", totals_.completed_moves, totals_.cancelled_moves);
+      app::print("{} moves completed, {} cancelled\n", totals_.completed_moves, totals_.cancelled_moves);
   }
 
   chaos_options options_;

@@ -1,5 +1,6 @@
 #include "app/sim/commands/diagnose.hpp"
 
+#include "app/print.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/diagnosis/diagnoser.hpp"
 #include "app/sim/reports/output_files.hpp"
@@ -19,7 +20,8 @@ int diagnose(const diagnose_options& opts) {
   const stop_signal stop(stop_signal::on_second_signal::ignore);
   const auto report = run_diagnosis(opts, guard, stop.descriptor());
   auto* const out = opts.json == "-" ? stderr : stdout;
-  fmt::print(out, "{}", format_text(report, opts.verbose || !opts.only.empty(), use_colour(fileno(out))));
+  const bool colour = use_colour(fileno(out));
+  app::print(out, "{}", app::lines{format_text(report, opts.verbose || !opts.only.empty(), colour), colour});
   if (!opts.json.empty())
     app::write_file(opts.json, format_json(report));
   if (report.end == diagnosis_report::ending::interrupted)

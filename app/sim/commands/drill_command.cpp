@@ -1,10 +1,12 @@
 #include "app/sim/commands/drill_command.hpp"
 
+#include "app/print.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/play/prompt.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/version.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
 #include "testkit/cluster/trace_file.hpp"
 
@@ -15,7 +17,7 @@ namespace troupe::sim {
 
 namespace {
 
-void print_line(const std::string& text) { std::fputs((text + "\n").c_str(), stdout); }
+void print_line(const std::string& text) { app::print("{}\n", text); }
 
 struct drill_arguments {
   std::vector<std::string> files;
@@ -42,7 +44,7 @@ void write_drill_trace(const testkit::drills::parsed_drill& parsed, const drill_
   if (path.empty() && arguments.html.empty())
     return;
   const auto text =
-      trace_drill(parsed, "troupe-sim drill " + testkit::shell_word(parsed.file_name),
+      trace_drill(parsed, "troupe-sim drill " + shell_word(parsed.file_name),
                   [&](trace::recorder& recorder) { testkit::drills::run_drill(parsed, nullptr, &recorder); });
   if (!path.empty())
     app::write_file(path, text);
@@ -64,7 +66,7 @@ exit_status run_one(const testkit::drills::parsed_drill& parsed, const drill_arg
   print_line(name == "-" && parsed.title.empty() ? verdict
                                                  : fmt::format("{:<6}  {}: {}", verdict, name, parsed.title));
   if (failure)
-    std::fputs(testkit::drills::describe(*failure, parsed.file_name).c_str(), stdout);
+    app::print("{}", app::lines{testkit::drills::describe(*failure, app::shown(parsed.file_name))});
   if (is_inconclusive)
     print_line("  the drill expects nothing, and no request succeeded, so there is nothing to check");
   write_drill_trace(parsed, arguments);

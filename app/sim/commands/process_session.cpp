@@ -5,6 +5,7 @@
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/run_printers.hpp"
 #include "app/sim/runs/process_reruns.hpp"
+#include "protocol/quote_syntax.hpp"
 
 #include <filesystem>
 #include <fmt/format.h>

@@ -1,6 +1,7 @@
 #include "app/sim/commands/runner.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "app/print.hpp"
 #include "app/sim/commands/process_session.hpp"
 #include "app/sim/reports/chaos_report.hpp"
 #include "app/sim/reports/failure_report.hpp"
@@ -48,7 +49,7 @@ std::vector<run_plan> make_plans(const options& opts) {
         opts.chaos ? chaos_template(opts) : load_scenario(name, opts.transport));
     if (std::ranges::count(builtin, name) == 0)
       for (const auto& warning : scenario->warnings)
-        fmt::print(stderr, "note: {}: {}\n", scenario->name, warning);
+        app::print(stderr, "note: {}: {}\n", scenario->name, warning);
     const auto first_seed = opts.seed.value_or(scenario->seed.value_or(random_seed));
     for (std::size_t run = 0; run < opts.runs; ++run)
       plans.push_back({scenario, mode_for(*scenario, opts), first_seed + run, opts.durable, opts.chaos,
@@ -174,37 +175,38 @@ void print_summary(const run_results& outcome, const options& opts) {
   const auto& results = outcome.results;
   const bool colour = use_colour(STDOUT_FILENO);
   if (opts.chaos) {
-    fmt::print("{}", format_chaos_summary(results));
+    app::print("{}", app::lines{format_chaos_summary(results)});
   } else {
     const auto rows = summarize(results);
     // A search through a foreign replica's runs is about its failures.
     const bool is_search = opts.mode == run_mode::virtual_processes && !opts.verbose;
-    fmt::print("{}{}{}{}{}", format_table(rows, colour), is_search ? "" : format_distributions(rows),
-               format_grades(results), format_advice(results),
-               format_problems(results, colour, opts.verbose));
+    const auto text = format_table(rows, colour) + (is_search ? "" : format_distributions(rows)) +
+                      format_grades(results) + format_advice(results) +
+                      format_problems(results, colour, opts.verbose);
+    app::print("{}", app::lines{text, colour});
     if (has_sent_too_little(results, opts))
-      fmt::print("troupe-replica sends batches, and only to a minimal quorum. To send to all followers, use "
+      app::print("troupe-replica sends batches, and only to a minimal quorum. To send to all followers, use "
                  "--replication all, or TROUPE_REPLICATION=all\n");
     if (std::ranges::any_of(results, [](const run_result& run) { return run.hash.has_value(); }))
-      fmt::print("{}(latencies, and so their tiers, are modelled{})\n", format_hash(results),
+      app::print("{}(latencies, and so their tiers, are modelled{})\n", format_hash(results),
                  opts.mode == run_mode::virtual_processes
                      ? ": virtual time hides slow code, so use --real for those"
                      : "");
   }
   if (const auto broken = list_violations(results); !broken.empty())
-    fmt::print("broken rules of Raft: {}. For the evidence, run: troupe-sim diagnose{}\n", broken,
+    app::print("broken rules of Raft: {}. For the evidence, run: troupe-sim diagnose{}\n", broken,
                replica_arguments(opts));
   for (const auto& reason : outcome.untested)
-    fmt::print("unknown: {}\n", reason);
+    app::print("unknown: {}\n", reason);
   if (results.size() < outcome.planned)
-    fmt::print("{} after {} of {}\n", outcome.stopped ? "interrupted" : "stopped", results.size(),
+    app::print("{} after {} of {}\n", outcome.stopped ? "interrupted" : "stopped", results.size(),
                app::pluralize(outcome.planned, "run"));
 }
 
 /// With `--json -`, standard output is taken.
 void print_text(const std::string& text, const options& opts) {
   auto* const out = opts.json == "-" ? stderr : stdout;
-  fmt::print(out, "{}", text);
+  app::print(out, "{}", app::lines{text});
   std::fflush(out);
 }
 
@@ -244,7 +246,7 @@ exit_status simulate(const options& opts) {
   processes.write_requested_files();
   for (const auto& path : {opts.json, opts.trace, opts.html, opts.history})
     if (!path.empty() && opts.json != "-" && !outcome.results.empty())
-      print_text(fmt::format("wrote {}\n", path), opts);
+      print_text(fmt::format("wrote {}\n", app::shown(path)), opts);
   if (opts.shrink && !outcome.stopped)
     print_text(processes.shrink_first_failure(), opts);
   return stop_requested(stop.descriptor()) ? interrupted : status_of(outcome);

@@ -1,89 +1,69 @@
 #include "app/sim/play/line_editor.hpp"
 
-#include <fmt/format.h>
-#include <termios.h>
-#include <unistd.h>
+#include <clocale>
+#include <iostream>
 
-#include <cstdio>
+#ifdef TROUPE_HAS_LIBEDIT
+#include <histedit.h>
+#include <unistd.h>
+#endif
 
 namespace troupe::sim {
 
-namespace {
-
-constexpr int control(char letter) { return letter - '@'; }
-constexpr int escape = 0x1B;
-constexpr int backspace = 0x7F;
-constexpr std::size_t max_line_bytes = 4'096; // like a terminal's own editor
-
-/// While it exists, the terminal passes on each key at once, without an echo. Ctrl-C is a key too.
-class raw_terminal {
+#ifdef TROUPE_HAS_LIBEDIT
+class line_editor::session {
  public:
-  raw_terminal() {
-    ::tcgetattr(STDIN_FILENO, &saved_);
-    auto raw = saved_;
-    raw.c_lflag &= ~static_cast<tcflag_t>(ICANON | ECHO);
-    raw.c_cc[VMIN] = 1;
-    raw.c_cc[VINTR] = _POSIX_VDISABLE;
-    ::tcsetattr(STDIN_FILENO, TCSANOW, &raw);
+  session() {
+    constexpr int history_lines = 1'000;
+    ::history(history_.get(), &event_, H_SETSIZE, history_lines);
+    ::el_set(editor_.get(), EL_HIST, ::history, history_.get());
+    ::el_set(editor_.get(), EL_EDITOR, "emacs");
+    ::el_set(
+        editor_.get(), EL_PROMPT, +[](EditLine*) { return current_prompt; });
+    ::el_set(editor_.get(), EL_SETTY, "-d", "-intr", nullptr); // Ctrl-C is a key, and no signal
+    ::el_set(editor_.get(), EL_ADDFN, "discard-line", "", discard_line);
+    ::el_set(editor_.get(), EL_BIND, "^C", "discard-line", nullptr);
   }
-  ~raw_terminal() { ::tcsetattr(STDIN_FILENO, TCSANOW, &saved_); }
-  raw_terminal(const raw_terminal&) = delete;
-  raw_terminal& operator=(const raw_terminal&) = delete;
+
+  std::string read(const std::string& prompt) {
+    current_prompt = prompt.c_str();
+    ::el_set(editor_.get(), EL_PREP_TERM, 1); // otherwise, the prompt would appear before the keys work
+    int size = 0;
+    const char* const line = ::el_gets(editor_.get(), &size);
+    if (line == nullptr)
+      std::cout << '\n';
+    else if (line[0] != '\n')
+      ::history(history_.get(), &event_, H_ENTER, line);
+    return line == nullptr ? "" : line;
+  }
 
  private:
-  termios saved_{};
-};
-
-/// Reads the rest of an escape sequence. Returns its last byte, which is A for Up and B for Down.
-int read_escape_sequence() {
-  if (const int kind = std::getchar(); kind != '[' && kind != 'O')
-    return 0;
-  int byte = std::getchar();
-  while (byte != EOF && byte < '@')
-    byte = std::getchar();
-  return byte;
-}
-
-void erase_character(std::string& line) {
-  while (!line.empty() && (static_cast<unsigned char>(line.back()) & 0xC0U) == 0x80U)
-    line.pop_back();
-  if (!line.empty())
-    line.pop_back();
-}
-
-} // namespace
-
-std::string line_editor::read(std::string_view prompt) {
-  const raw_terminal terminal;
-  std::string line;
-  auto recalled = history_.size();
-  fmt::print("{}", prompt);
-  for (int key = 0; std::fflush(stdout), (key = std::getchar()) != '\n';) {
-    if (key == EOF || (key == control('D') && line.empty())) {
-      fmt::print("\n");
-      return "";
-    }
-    if (key >= ' ' && key != backspace && line.size() < max_line_bytes) {
-      line += static_cast<char>(std::putchar(key));
-      continue;
-    }
-    if (key == backspace || key == control('H'))
-      erase_character(line);
-    if (key == control('C'))
-      fmt::print("\n(\"quit\" or Ctrl-D ends the drill)\n");
-    if (key == control('C') || key == control('U'))
-      line.clear();
-    const int arrow = key == escape ? read_escape_sequence() : 0;
-    if (arrow == 'A' && recalled > 0)
-      line = history_[--recalled];
-    else if (arrow == 'B' && recalled < history_.size())
-      line = ++recalled < history_.size() ? history_[recalled] : "";
-    fmt::print("\r\x1B[K{}{}", prompt, line);
+  static unsigned char discard_line(EditLine* editor, int /*key*/) {
+    std::cout << "\n(\"quit\" or Ctrl-D ends the drill)\n";
+    ::el_push(editor, "\x15"); // Ctrl-U
+    return CC_REDISPLAY;
   }
-  fmt::print("\n");
-  if (!line.empty())
-    history_.push_back(line);
-  return line + '\n';
+
+  static inline const char* current_prompt = "";
+  HistEvent event_{};
+  std::unique_ptr<History, void (*)(History*)> history_{::history_init(), ::history_end};
+  // Both descriptors are those of the input, so that editing also works if the output goes through `tee`.
+  std::unique_ptr<EditLine, void (*)(EditLine*)> editor_{
+      ::el_init_fd("troupe-sim", stdin, stdout, stderr, STDIN_FILENO, STDIN_FILENO, STDERR_FILENO), ::el_end};
+};
+#endif
+
+std::string line_editor::read(const std::string& prompt) {
+#ifdef TROUPE_HAS_LIBEDIT
+  // A drill is UTF-8, and libedit drops the characters that the locale lacks.
+  if (!session_ && std::setlocale(LC_CTYPE, "C.UTF-8") != nullptr)
+    session_ = std::make_shared<session>();
+  if (session_)
+    return session_->read(prompt);
+#endif
+  std::cout << prompt << std::flush;
+  std::string line;
+  return std::getline(std::cin, line) ? line + '\n' : "";
 }
 
 } // namespace troupe::sim

@@ -1,20 +1,20 @@
 #pragma once
 
+#include <memory>
 #include <string>
-#include <string_view>
-#include <vector>
 
 namespace troupe::sim {
 
-/// Reads lines from the terminal on standard input. Up and Down recall earlier lines, Backspace erases a
-/// character, and Ctrl-C or Ctrl-U the line. Other control keys do nothing.
+/// Reads lines from the terminal on standard input, with libedit's history and Emacs keys. Ctrl-C discards a
+/// line. Without libedit, or without a locale for UTF-8, only the terminal's own editing is available.
 class line_editor {
  public:
   /// Returns the line with its newline, or "" after Ctrl-D or at the end of the input.
-  std::string read(std::string_view prompt);
+  std::string read(const std::string& prompt);
 
  private:
-  std::vector<std::string> history_;
+  class session;
+  std::shared_ptr<session> session_; ///< created by the first `read`
 };
 
 } // namespace troupe::sim

@@ -1,6 +1,7 @@
 #include "app/sim/play/playground.hpp"
 
 #include "app/command_line.hpp"
+#include "app/print.hpp"
 #include "app/sim/commands/drill_command.hpp"
 #include "app/sim/play/embedded.hpp"
 #include "app/sim/play/film.hpp"
@@ -80,7 +81,7 @@ void export_recording(const play_arguments& arguments) {
                   arguments.file.empty()
                       ? recording_of_lessons()
                       : recording_of(arguments.file, disk::read_file(arguments.file, drills::drill_file)));
-  fmt::print("wrote {}\n", arguments.export_path);
+  app::print("wrote {}\n", arguments.export_path);
 }
 
 void serve_playground(const play_arguments& arguments) {
@@ -91,7 +92,7 @@ void serve_playground(const play_arguments& arguments) {
   if (!arguments.file.empty())
     drills::parse(text, arguments.file);
   local_server server(arguments.address, arguments.port);
-  fmt::print("The playground is at {}\nPress Ctrl-C to stop it.\n", server.url());
+  app::print("The playground is at {}\nPress Ctrl-C to stop it.\n", server.url());
   std::fflush(stdout);
   server.serve(std::bind_front(answer_page, text));
 }

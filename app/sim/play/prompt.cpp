@@ -1,5 +1,6 @@
 #include "app/sim/play/prompt.hpp"
 
+#include "app/print.hpp"
 #include "app/sim/play/line_editor.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "protocol/quote.hpp"
@@ -50,7 +51,7 @@ class drill_prompt {
 
   std::optional<drills::parsed_drill> run() {
     if (is_terminal_)
-      fmt::print("Begin with \"start 3 replicas\" and \"put x=1\", or type \"help\".\n");
+      app::print("Begin with \"start 3 replicas\" and \"put x=1\", or type \"help\".\n");
     for (bool goes_on = true; goes_on;) {
       std::fflush(stdout);
       const auto line = is_terminal_ ? editor_.read("drill> ") : input_.read_line();
@@ -80,7 +81,7 @@ class drill_prompt {
       return run_line(line);
     } catch (const std::runtime_error& error) {
       const std::string_view text = error.what();
-      fmt::print("error: {}\n", text.substr(text.starts_with("-:") ? text.find(' ') + 1 : 0));
+      app::print("error: {}\n", app::lines{text.substr(text.starts_with("-:") ? text.find(' ') + 1 : 0)});
       replay();
       return true;
     }
@@ -98,11 +99,11 @@ class drill_prompt {
     if (word == "quit" || word == "exit")
       return false;
     if (word == "help" || word == "?")
-      fmt::print("{}", prompt_help);
+      app::print("{}", app::lines{prompt_help});
     else if (word == "state")
-      fmt::print("{}", session_->describe_state());
+      app::print("{}", app::lines{session_->describe_state()});
     else if (word == "list")
-      fmt::print("{}", session_->text());
+      app::print("{}", app::lines{session_->text()});
     else if (word == "undo")
       undo();
     else if (word == "save")
@@ -120,12 +121,12 @@ class drill_prompt {
       throw std::runtime_error(fmt::format("nothing has changed\n  expected: {}\n  actual:   {}",
                                            failure->expected, failure->actual));
     has_failed_ = failure.has_value();
-    fmt::print("{}", std::exchange(events_, {}));
+    app::print("{}", app::lines{std::exchange(events_, {})});
     if (is_terminal_ && has_started())
       for (const auto before = std::exchange(violations_, session_->violations());
            const auto& found : violations_)
         if (std::ranges::count(before, found) == 0)
-          fmt::print("violation: {}\n", found);
+          app::print("violation: {}\n", found);
     lines_.push_back(line);
   }
 
@@ -134,7 +135,7 @@ class drill_prompt {
       lines_.pop_back();
     if (lines_.empty())
       throw std::runtime_error("there is nothing to undo");
-    fmt::print("undone: {}", lines_.back());
+    app::print("undone: {}", app::lines{lines_.back()});
     lines_.pop_back();
     replay();
   }
@@ -143,7 +144,7 @@ class drill_prompt {
     if (path.empty())
       throw std::runtime_error("save needs the name of a file");
     app::write_file(path, session_->saved_text());
-    fmt::print("wrote {}\n", path);
+    app::print("wrote {}\n", path);
   }
 
   const bool is_terminal_ = ::isatty(STDIN_FILENO) == 1;

@@ -6,6 +6,7 @@
 #include "app/trace_file.hpp"
 #include "app/version.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/course/client_pool.hpp"
 

@@ -3,14 +3,11 @@
 
 #include "app/sim/options.hpp"
 #include "app/sim/reports/finding_report.hpp"
-#include "testkit/cluster/trace_file.hpp"
 
 #include <filesystem>
 #include <string>
 
 namespace troupe::sim {
-
-using testkit::shell_word;
 
 /// The options that select the replica, its transport and its protocol, each after a space.
 std::string replica_arguments(const options& opts);

@@ -1,6 +1,7 @@
 #include "app/sim/reports/summary.hpp"
 
 #include "app/command_line.hpp"
+#include "app/print.hpp"
 #include "app/sim/reports/finding_report.hpp"
 #include "testkit/course/history_hash.hpp"
 
@@ -31,7 +32,7 @@ std::string colourize(const std::string& text, std::string_view escape, bool col
 std::string describe(const course::unanswered_request& request) {
   auto text =
       fmt::format("{} {} of key {} to {} at {:.3f} s was never answered", request.is_put ? "put" : "get",
-                  request.mid, request.key, to_string(request.replica), in_seconds(request.sent));
+                  request.mid, app::shown(request.key), to_string(request.replica), in_seconds(request.sent));
   if (request.killed_after)
     text += fmt::format("; {} was killed {}", to_string(request.replica),
                         *request.killed_after < kill_race_window
@@ -262,7 +263,7 @@ std::string format_problems(const std::vector<run_result>& results, bool colour,
     const bool brief = !is_verbose && (result.verdict.passed() || results.size() > max_detailed_runs);
     const auto run = fmt::format("{} (seed {})", result.plan.scenario->name, result.plan.seed);
     for (const auto& check : result.verdict.failed_checks)
-      text += fmt::format("{} {}: {}\n", run, colourize("failed", red, colour), check);
+      text += fmt::format("{} {}: {}\n", run, colourize("failed", red, colour), app::shown(check));
     for (const auto& warning : result.verdict.warnings)
       text += fmt::format("{} warning: {}\n", run, warning);
     // Most foreign replicas lose some requests in every run, which would bury the failures of a search.
@@ -288,7 +289,7 @@ std::string format_problems(const std::vector<run_result>& results, bool colour,
                result.stats.incorrect > 1)
         text += fmt::format("{} {} {}: {}{}\n", run,
                             key.first == no_replica ? "unknown replica" : to_string(key.first),
-                            to_string(key.second), error.first,
+                            to_string(key.second), app::shown(error.first),
                             error.count > 1 ? fmt::format(" ({} times)", error.count) : "");
     }
   }

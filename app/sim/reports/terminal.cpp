@@ -1,5 +1,8 @@
 #include "app/sim/reports/terminal.hpp"
 
+#include "app/print.hpp"
+#include "protocol/utf8.hpp"
+
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -46,7 +49,8 @@ terminal::~terminal() { clear_progress(); }
 void terminal::line(const std::string& text, bool dim) {
   const std::lock_guard lock(mutex_);
   clear_progress();
-  print(dim && colour_ ? fmt::format("\033[2m{}\033[0m\n", text) : text + "\n");
+  const auto shown = app::shown(app::lines{text});
+  print(dim && colour_ ? fmt::format("\033[2m{}\033[0m\n", shown) : shown + "\n");
   draw();
 }
 
@@ -129,7 +133,8 @@ void terminal::draw() {
   if (!interactive_ || (active_.empty() && !counting_ && text_.empty()))
     return;
   // Truncate, because a wrapped line cannot be cleared.
-  print(status().substr(0, columns() - 1));
+  const auto text = app::shown(status());
+  print(text.substr(0, utf8_boundary(text, std::min(text.size(), columns() - 1))));
   drawn_ = true;
 }
 

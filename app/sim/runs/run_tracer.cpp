@@ -48,8 +48,8 @@ std::string content_of(const observed_message& message, const message_fields& fi
       writer.member("carries", carried);
     const auto& bytes = message.bytes;
     writer.member("body", bytes.size() <= max_body_bytes
-                              ? to_utf8(bytes)
-                              : to_utf8(bytes.substr(0, utf8_boundary(bytes, max_body_bytes))) + "...");
+                              ? std::string(bytes)
+                              : std::string(bytes.substr(0, utf8_boundary(bytes, max_body_bytes))) + "...");
   });
   return content;
 }

@@ -4,10 +4,8 @@
 #include <algorithm>
 #include <atomic>
 #include <cstddef>
-#include <exception>
-#include <mutex>
+#include <future>
 #include <poll.h>
-#include <thread>
 #include <vector>
 
 namespace troupe::sim {
@@ -24,27 +22,22 @@ template <class Work>
 bool parallel_for(std::size_t count, std::size_t jobs, Work&& work) {
   std::atomic<std::size_t> next = 0;
   std::atomic<bool> stopped = false;
-  std::mutex mutex;
-  std::exception_ptr failure;
   const auto worker_loop = [&] {
     try {
       for (auto i = next++; i < count && !stopped; i = next++)
         if (!work(i))
           stopped = true;
     } catch (...) {
-      const std::lock_guard lock(mutex);
-      failure = std::current_exception();
       stopped = true;
+      throw;
     }
   };
-  std::vector<std::thread> workers;
+  std::vector<std::future<void>> workers;                 // their destructors wait
   for (std::size_t i = 1; i < std::min(jobs, count); ++i) // the calling thread is also a worker
-    workers.emplace_back(worker_loop);
+    workers.push_back(std::async(std::launch::async, worker_loop));
   worker_loop();
   for (auto& worker : workers)
-    worker.join();
-  if (failure)
-    std::rethrow_exception(failure);
+    worker.get();
   return !stopped;
 }
 

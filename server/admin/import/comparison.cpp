@@ -1,6 +1,7 @@
 #include "server/admin/import/comparison.hpp"
 
 #include "app/command_line.hpp"
+#include "app/print.hpp"
 #include "protocol/stable_hasher.hpp"
 #include "server/resp/text.hpp"
 #include "server/store/commands/hyperloglogs.hpp"
@@ -205,15 +206,15 @@ class comparer {
   }
   void report(const std::string& subject, const std::string& problem) {
     if (++differences_ <= max_differences_shown)
-      fmt::print("{}: {}\n", subject, problem);
+      app::print("{}: {}\n", subject, problem);
   }
   void print_summary() const {
     if (differences_ > max_differences_shown)
-      fmt::print("and {} more\n", differences_ - max_differences_shown);
+      app::print("and {} more\n", differences_ - max_differences_shown);
     if (differences_ > 0)
-      fmt::print("Verification failed: {}.\n", app::pluralize(differences_, "difference"));
+      app::print("Verification failed: {}.\n", app::pluralize(differences_, "difference"));
     else
-      fmt::print("Verified: {} compared, no difference.\n", app::pluralize(matched_keys_, "key"));
+      app::print("Verified: {} compared, no difference.\n", app::pluralize(matched_keys_, "key"));
   }
 
   const dataset& first_;

@@ -1,6 +1,7 @@
 #include "server/admin/import/follower.hpp"
 
 #include "app/command_line.hpp"
+#include "app/print.hpp"
 #include "server/admin/import/comparison.hpp"
 #include "server/resp/node_status.hpp"
 
@@ -198,7 +199,7 @@ void follower::enqueue(const replicated_command& command) {
 void follower::commit() {
   const auto first = unsent_.size() > 1 ? describe(unsent_.front().args) : "";
   if (!parts_.target.send_transaction(std::exchange(unsent_, {})))
-    fmt::print(stderr, "Applying a command or transaction above 16 MB in several steps: {}\n", first);
+    app::print(stderr, "Applying a command or transaction above 16 MB in several steps: {}\n", first);
   parts_.target.then([this, transaction = std::exchange(unrecorded_, {})](const auto& errors) mutable {
     record(transaction, errors);
   });
@@ -237,7 +238,7 @@ void follower::copy_stale_keys_if_due() {
   try {
     readings = read_stale_keys();
   } catch (const std::runtime_error& error) { // the link decides when the source is lost for good
-    fmt::print(stderr, "{}. Trying again later.\n", error.what());
+    app::print(stderr, "{}. Trying again later.\n", error.what());
     next_copy_ = steady::now() + max_copy_pause;
     return;
   }

@@ -1,6 +1,7 @@
 #include "server/admin/import/omissions.hpp"
 
 #include "app/command_line.hpp"
+#include "app/print.hpp"
 
 #include <fmt/format.h>
 
@@ -29,7 +30,7 @@ bool omission_log::summarize() const {
 }
 
 void announce(const std::string& line) {
-  fmt::print("{}\n", line);
+  app::print("{}\n", line);
   std::fflush(stdout);
 }
 

@@ -1,6 +1,8 @@
 #pragma once
 // Progress lines on standard error.
 
+#include "app/print.hpp"
+
 #include <fmt/format.h>
 
 #include <chrono>
@@ -25,7 +27,7 @@ class progress {
       return;
     next_report_ = steady::now() + interval;
     if (auto line = make_line(); line != last_line_) {
-      fmt::print(stderr, "{}\n", line);
+      app::print(stderr, "{}\n", line);
       last_line_ = std::move(line);
     }
   }

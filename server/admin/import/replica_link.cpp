@@ -1,5 +1,6 @@
 #include "server/admin/import/replica_link.hpp"
 
+#include "app/print.hpp"
 #include "server/admin/import/progress.hpp"
 
 namespace troupe::admin {
@@ -64,7 +65,7 @@ replica_link::backlog replica_link::lag() const {
 void replica_link::run() {
   try {
     while (const auto reason = receive_until_lost()) {
-      fmt::print(stderr, "{}. Reconnecting.\n", *reason);
+      app::print(stderr, "{}. Reconnecting.\n", *reason);
       reconnect();
     }
   } catch (const std::exception&) {
@@ -124,7 +125,7 @@ void replica_link::reconnect() {
                                          "restarted, or its repl-backlog-size is too small",
                                          master_.address, position.offset));
   }
-  fmt::print(stderr, "Reconnected to {} with a partial resync.\n", master_.address);
+  app::print(stderr, "Reconnected to {} with a partial resync.\n", master_.address);
   const std::lock_guard lock(mutex_);
   received_.id = position.id;
 }

@@ -1,5 +1,6 @@
 #include "server/admin/import/replication.hpp"
 
+#include "app/print.hpp"
 #include "server/admin/import/progress.hpp"
 #include "server/resp/limits.hpp"
 #include "server/store/text/ascii.hpp"
@@ -120,7 +121,7 @@ snapshot take_snapshot(const endpoint& server) {
   try {
     return replica_connection(server, replica_connection::purpose::snapshot_only).full_sync();
   } catch (const sync_refused& error) {
-    fmt::print(stderr, "{}. Using SCAN and DUMP instead.\n", error.what());
+    app::print(stderr, "{}. Using SCAN and DUMP instead.\n", error.what());
     return scan_snapshot(server);
   }
 }

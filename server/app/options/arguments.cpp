@@ -1,6 +1,8 @@
 #include "server/app/options/arguments.hpp"
 
 #include "actors/disk/input_file.hpp"
+#include "app/print.hpp"
+#include "protocol/quote.hpp"
 #include "server/app/options/addresses.hpp"
 #include "server/app/options/config_file.hpp"
 #include "server/app/options/option_hints.hpp"
@@ -475,6 +477,8 @@ void validate_combination(const CLI::App& app, const server_arguments& args) {
             " excludes --in-memory: a member needs --data");
   refuse_if(args.has_peer_port() && !cluster::is_valid_member_name(args.clients.name), "--name",
             ": a name has 1 to 255 characters and no spaces");
+  refuse_if(printable(args.clients.name, std::string::npos) != args.clients.name, "--name",
+            ": a name is UTF-8 without control characters. A lone node keeps its data under a new name");
   // Otherwise a member that has lost its list and its disk would come back as a second cluster.
   for (const auto* const name : {"--peer-certs", "--peer-port", "--advertise-peer"})
     refuse_if(app.count(name) > 0 && !args.has_peer_port(), name,
@@ -524,7 +528,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       return std::nullopt;
     if (!reference_page.empty()) {
       show_companions(app);
-      fmt::print("{}", fill_reference_page(app, disk::read_file(reference_page, {"a page"})));
+      app::print("{}", lines{fill_reference_page(app, disk::read_file(reference_page, {"a page"}))});
       return std::nullopt;
     }
     choose_data_directory(config, args, raw.is_in_memory);

@@ -1,6 +1,7 @@
 #include "server/app/options/option_hints.hpp"
 
 #include "app/command_line.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "server/app/options/redis_conf.hpp"
 #include "server/common/option_advice.hpp"
 #include "server/store/text/ascii.hpp"
@@ -28,8 +29,8 @@ void reject_file_argument(const CLI::App& app, const std::string& argument) {
     return;
   if (std::filesystem::file_size(argument, error) <= config_text.max_bytes())
     reject_redis_conf(app, argument, disk::read_file(argument, config_text));
-  throw usage_error(
-      fmt::format("{0} is not a subcommand; if it is a configuration file, use --config {0}", argument));
+  throw usage_error(fmt::format("{0} is not a subcommand; if it is a configuration file, use --config {0}",
+                                shell_word(argument)));
 }
 
 /// Stricter than `closest_word`, because most unknown variables are no mistake.

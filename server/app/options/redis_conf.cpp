@@ -1,5 +1,7 @@
 #include "server/app/options/redis_conf.hpp"
 
+#include "app/print.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "server/app/options/addresses.hpp"
 #include "server/app/options/plain_text.hpp"
 #include "server/store/text/ascii.hpp"
@@ -27,7 +29,7 @@ constexpr common::redis_habit server_habits[] = {
     {"dir", "the data directory is {0}data", "data = {0}/troupe"},
     {"dbfilename",
      "Troupe keeps its own files in {0}data; to load an RDB file, run `troupe-admin import FILE`",
-     "# dbfilename: load it with `troupe-admin import {0}`"},
+     "# dbfilename: load it with `troupe-admin import {2}`"},
     {"appendfilename appenddirname aof- rdb- rdbchecksum no-appendfsync-on-rewrite",
      "remove it: Troupe manages its own files in {0}data"},
     {"p", "the client port is {0}port"},
@@ -179,7 +181,7 @@ std::string with_quoted_value(const std::string& line) {
 std::string translate(const CLI::App& app, const std::string& name, const std::string& value) {
   if (const auto* const habit = common::find_habit(server_habits, name);
       habit != nullptr && !habit->equivalent.empty())
-    return with_quoted_value(fmt::format(fmt::runtime(habit->equivalent), value, name));
+    return with_quoted_value(fmt::format(fmt::runtime(habit->equivalent), value, name, shell_word(value)));
   if (name == "requirepass")
     return "password-file = FILE  # put the password of requirepass in its first line";
   if (name == "bind")
@@ -223,7 +225,7 @@ void reject_redis_conf(const CLI::App& app, const std::string& path, const std::
     }
   if (!unused.empty())
     equivalent += fmt::format("# not needed or not supported: {}\n", fmt::join(unused, ", "));
-  fmt::print(stderr, "{}{}\n", equivalent, warnings);
+  app::print(stderr, "{}\n", app::lines{equivalent + warnings});
   throw usage_error(fmt::format(
       "{} has the format of redis.conf, but Troupe expects lines of the form `name = value`. Save the "
       "equivalent "

@@ -1,5 +1,6 @@
 #include "server/resp/monitoring/metrics.hpp"
 
+#include "protocol/quote_syntax.hpp"
 #include "server/resp/monitoring/readiness.hpp"
 #include "server/resp/monitoring/shard_summary.hpp"
 #include "server/resp/server_state.hpp"
@@ -29,14 +30,13 @@ class metric {
     return *this;
   }
   template <class Value>
-  const metric& operator()(std::string_view label, std::string_view label_value, const Value& value) const {
-    out_ += fmt::format("troupe_{}{{{}=\"{}\"}} {}\n", name_, label, escaped(label_value), value);
+  const metric& operator()(std::string_view label, std::string_view text, const Value& value) const {
+    out_ += fmt::format("troupe_{}{{{}={}}} {}\n", name_, label, label_value(text), value);
     return *this;
   }
   /// A constant sample that only carries its labels.
-  void info(std::string_view label, std::string_view label_value, std::string_view node) const {
-    out_ += fmt::format("troupe_{}{{{}=\"{}\",node=\"{}\"}} 1\n", name_, label, escaped(label_value),
-                        escaped(node));
+  void info(std::string_view label, std::string_view text, std::string_view node) const {
+    out_ += fmt::format("troupe_{}{{{}={},node={}}} 1\n", name_, label, label_value(text), label_value(node));
   }
   void operator()(const histogram& samples) const {
     constexpr unsigned min_exponent = 4; // 16 us
@@ -49,16 +49,6 @@ class metric {
   }
 
  private:
-  static std::string escaped(std::string_view text) {
-    std::string out;
-    for (const char c : text) {
-      if (c == '"' || c == '\\')
-        out += '\\';
-      out += c;
-    }
-    return out;
-  }
-
   std::string& out_;
   std::string_view name_;
 };

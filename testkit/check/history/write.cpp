@@ -1,11 +1,24 @@
 #include "testkit/check/history/write.hpp"
 
 #include "actors/json/writer.hpp"
+#include "protocol/quote.hpp"
+#include "protocol/utf8.hpp"
 
 #include <ostream>
 #include <type_traits>
 
 namespace troupe::history {
+
+namespace {
+
+/// Repairing a string could make different values equal, and so change the verdict.
+std::string_view require_utf8(std::string_view text) {
+  if (!is_utf8(text))
+    throw std::invalid_argument("a history file holds only UTF-8, unlike " + quote(text));
+  return text;
+}
+
+} // namespace
 
 void write(const operation& op, std::string& out) {
   json::json_writer json(out);
@@ -17,7 +30,7 @@ void write(const operation& op, std::string& out) {
     else if constexpr (std::is_same_v<decltype(value), const std::int64_t&>)
       json.signed_number(value);
     else
-      json.string(value);
+      json.string(require_utf8(value));
   });
   json.end_object();
   out += '\n';

@@ -177,7 +177,8 @@ std::vector<fact> explain_failure(const timeline& timeline) {
 std::string format_facts(const std::vector<fact>& facts) {
   std::string lines;
   for (const auto& [text, event] : facts)
-    lines += fmt::format("  {}{}\n", text, event == 0 ? "" : fmt::format(" (#{})", event));
+    lines +=
+        fmt::format("  {}{}\n", printable(text, text.size()), event == 0 ? "" : fmt::format(" (#{})", event));
   return lines;
 }
 
