@@ -3,6 +3,7 @@
 #include "actors/disk/metadata_file.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "actors/disk/snapshot_file.hpp"
+#include "actors/trace/system_calls.hpp"
 
 #include <fmt/format.h>
 #include <sys/stat.h>
@@ -142,7 +143,7 @@ void check_file_contents(file_system& files, const std::string& name, bool is_ac
 }
 
 void check_access(const std::string& path, int mode) {
-  if (::access(path.c_str(), mode) != 0)
+  if (retry_on_eintr([&] { return ::faccessat(AT_FDCWD, path.c_str(), mode, AT_EACCESS); }) != 0)
     throw disk_error(fmt::format("{}: {}", path, std::generic_category().message(errno)));
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/disk/piped_file.hpp"
 #include "actors/disk/recover.hpp"
+#include "protocol/utf8.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -16,12 +17,14 @@ namespace troupe::disk {
 
 namespace {
 
+constexpr const char* staging_name = "unfinished-copy";
+
 [[noreturn]] void throw_errno(const std::filesystem::path& path) {
   throw disk_error(fmt::format("{}: {}", path.string(), std::strerror(errno)));
 }
 
 bool is_absent(const std::filesystem::path& path) {
-  return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT;
+  return ::faccessat(AT_FDCWD, path.c_str(), F_OK, AT_EACCESS) != 0 && errno == ENOENT;
 }
 
 std::string parent_of(const std::filesystem::path& path) {
@@ -30,6 +33,47 @@ std::string parent_of(const std::filesystem::path& path) {
 
 [[noreturn]] void throw_exists(const std::filesystem::path& path) {
   throw disk_error(path.string() + ": exists already, and is not replaced");
+}
+
+/// Also throws if the name is too long.
+void check_is_free(const std::filesystem::path& path) {
+  if (struct stat ignored{}; ::lstat(path.c_str(), &ignored) == 0)
+    throw_exists(path);
+  if (errno == ENAMETOOLONG)
+    throw_errno(path);
+}
+
+/// Shortens the path's last name so that a suffix fits. `NAME_MAX` counts bytes, and exFAT refuses a part of
+/// a character.
+std::filesystem::path with_room_for_suffix(std::filesystem::path path) {
+  constexpr std::size_t max_bytes = 200;
+  const auto name = path.filename().string();
+  if (name.size() > max_bytes)
+    path.replace_filename(
+        fmt::format("{}-{:08x}", name.substr(0, utf8_boundary(name, max_bytes)), checksum(name)));
+  return path;
+}
+
+std::filesystem::path unfinished_path(const std::filesystem::path& path, std::uint64_t number) {
+  return fmt::format("{}.unfinished-{:016x}", with_room_for_suffix(path).string(), number);
+}
+
+/// NFS cannot rename without replacing, but has links. exFAT and rclone have neither, and differ in their
+/// errors. There, a file that appears between the check and the rename is replaced.
+void rename_without_replacing(const std::string& from, const std::filesystem::path& to) {
+  if (::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE) == 0)
+    return;
+  if (errno != EINVAL && errno != ENOSYS)
+    errno == EEXIST ? throw_exists(to) : throw_errno(to);
+  if (::link(from.c_str(), to.c_str()) == 0) {
+    ::unlink(from.c_str());
+    return;
+  }
+  if (errno == EEXIST)
+    throw_exists(to);
+  check_is_free(to);
+  if (std::rename(from.c_str(), to.c_str()) != 0)
+    throw_errno(to);
 }
 
 void sync_parent_of(const std::string& directory) {
@@ -49,12 +93,21 @@ void move_out_of(const std::string& subdirectory, posix_file_system& target) {
   target.sync_directory();
 }
 
-/// Throws if another process is still filling the directory.
+/// Throws if another process is still filling the directory. NFS and FUSE keep a removed file under a hidden
+/// name while it is open, as the lock is. So the directory only gives up its name while it is locked.
 void remove_abandoned(const std::string& directory) {
   if (is_absent(directory))
     return;
-  const posix_file_system locked(directory, posix_file_system::access::exclusive);
-  std::filesystem::remove_all(directory);
+  std::filesystem::path aside;
+  {
+    posix_file_system locked(directory, posix_file_system::access::exclusive);
+    aside = unfinished_path(directory, locked.random_key());
+    std::filesystem::rename(directory, aside);
+  }
+  std::error_code error;
+  std::filesystem::remove_all(aside, error);
+  if (error && error != std::errc::directory_not_empty) // FUSE closes files in the background
+    throw disk_error(fmt::format("{}: {}", aside.string(), error.message()));
 }
 
 } // namespace
@@ -68,10 +121,8 @@ void output_directory::sync_directory() {
 
 new_file::new_file(const std::filesystem::path& path)
     : path_(path), directory_(parent_of(path), posix_file_system::access::unlocked),
-      temporary_name_(
-          fmt::format("{:.200}.unfinished-{:016x}", path.filename().string(), directory_.random_key())) {
-  if (struct stat ignored{}; ::lstat(path.c_str(), &ignored) == 0)
-    throw_exists(path);
+      temporary_name_(unfinished_path(path.filename(), directory_.random_key())) {
+  check_is_free(path);
   file_ = directory_.open_new(temporary_name_);
 }
 
@@ -87,14 +138,10 @@ void new_file::append(std::string_view bytes) {
   synced_size_ = size_;
 }
 
-/// NFS cannot rename without replacing, and FAT has no links.
 void new_file::publish() {
   file_->sync();
-  const auto temporary = directory_.path_of(temporary_name_);
-  if (::renameat2(AT_FDCWD, temporary.c_str(), AT_FDCWD, path_.c_str(), RENAME_NOREPLACE) != 0 &&
-      ((errno != EINVAL && errno != ENOSYS) || ::link(temporary.c_str(), path_.c_str()) != 0))
-    errno == EEXIST ? throw_exists(path_) : throw_errno(path_);
-  ::unlink(temporary.c_str());
+  file_.reset(); // a mounted bucket uploads a file when it is closed
+  rename_without_replacing(directory_.path_of(temporary_name_), path_);
   try {
     directory_.sync_directory();
   } catch (const disk_error&) {
@@ -104,7 +151,7 @@ void new_file::publish() {
 }
 
 std::unique_ptr<file> open_existing_file(const std::filesystem::path& path) {
-  if (::access(path.c_str(), R_OK) != 0)
+  if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0)
     throw_errno(path);
   std::error_code error; // /dev/stdin can lead to a file that has no name
   const auto target = std::filesystem::is_symlink(path) ? std::filesystem::canonical(path, error) : path;
@@ -150,9 +197,12 @@ void write_private_file(const std::filesystem::path& path, std::string_view byte
   files.sync_directory();
 }
 
+std::string staging_path_of(const std::string& directory) {
+  return fmt::format("{}.{}", with_room_for_suffix(directory).string(), staging_name);
+}
+
 void publish_data_directory(const std::string& directory,
                             const std::function<void(const std::string&)>& populate) {
-  const std::string temporary_name = "unfinished-copy";
   const auto populate_or_remove = [&](const std::string& temporary) {
     try {
       populate(temporary);
@@ -166,10 +216,10 @@ void publish_data_directory(const std::string& directory,
     output_directory target(directory, posix_file_system::access::exclusive);
     if (!target.list().empty()) // the caller has looked without the lock, perhaps long ago
       throw disk_error(directory + ": is not empty");
-    populate_or_remove(target.path_of(temporary_name));
-    return move_out_of(temporary_name, target);
+    populate_or_remove(target.path_of(staging_name));
+    return move_out_of(staging_name, target);
   }
-  const auto temporary = directory + '.' + temporary_name;
+  const auto temporary = staging_path_of(directory);
   remove_abandoned(temporary);
   create_private_directories(std::filesystem::path(directory).parent_path());
   populate_or_remove(temporary);

@@ -58,6 +58,10 @@ void create_private_directories(const std::filesystem::path& directory);
 /// Creates or atomically replaces a file, and syncs it and its directory. It has mode 0600 from the start.
 void write_private_file(const std::filesystem::path& path, std::string_view bytes);
 
+/// The temporary directory of `publish_data_directory` for an absent `directory`, which does not end with a
+/// slash. What an earlier call has left there is removed.
+std::string staging_path_of(const std::string& directory);
+
 /// Creates a data directory so that, after a crash, it is either complete or has no identity file.
 /// @param directory  absent or empty; may be a mount point
 /// @param populate   writes and syncs the files in the temporary directory that it is given, which is removed

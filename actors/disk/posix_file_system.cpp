@@ -1,6 +1,6 @@
 #include "actors/disk/posix_file_system.hpp"
 
-#include "actors/trace/standard_streams.hpp"
+#include "actors/trace/system_calls.hpp"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -34,14 +34,6 @@ bool is_platform_entry(std::string_view name) {
   return name.starts_with('.') || std::find(known.begin(), known.end(), name) != known.end();
 }
 
-template <class Call>
-auto retry_on_eintr(Call call) {
-  auto result = call();
-  while (result < 0 && errno == EINTR)
-    result = call();
-  return result;
-}
-
 bool is_out_of_space(int error) { return error == ENOSPC || error == EDQUOT; }
 
 bool is_shortage(int error) { return error == EMFILE || error == ENFILE || error == ENOMEM; }
@@ -63,7 +55,7 @@ bool is_unsupported(int error) { return error == EINVAL || error == EOPNOTSUPP |
 }
 
 /// A failed sync is never a disk_full, and so is never retried: the kernel may have dropped the dirty pages
-/// and would report success.
+/// and would report success. An interrupted sync has not failed; PostgreSQL repeats it too.
 [[noreturn]] void throw_sync_error(const std::string& path) {
   throw disk_error(fmt::format("{}: {}", path, std::strerror(errno)));
 }
@@ -103,7 +95,7 @@ class posix_file final : public file {
 
   std::size_t size() const {
     struct stat info {};
-    if (::fstat(descriptor_, &info) != 0)
+    if (retry_on_eintr([&] { return ::fstat(descriptor_, &info); }) != 0)
       throw_errno(path_);
     return static_cast<std::size_t>(info.st_size);
   }
@@ -127,7 +119,7 @@ class posix_file final : public file {
       throw_errno(path_);
   }
   void sync() override {
-    if (::fdatasync(descriptor_) != 0)
+    if (retry_on_eintr([&] { return ::fdatasync(descriptor_); }) != 0)
       throw_sync_error(path_);
   }
   /// The kernel drops only clean pages.
@@ -148,7 +140,7 @@ posix_file_system::posix_file_system(std::string directory, access mode) : direc
     directory_.pop_back();
   if (mode == access::exclusive)
     make_directory();
-  directory_descriptor_ = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  directory_descriptor_ = open_private(AT_FDCWD, directory_.c_str(), O_RDONLY | O_DIRECTORY);
   if (directory_descriptor_ < 0)
     throw_open_error(directory_);
   try {
@@ -173,7 +165,7 @@ posix_file_system::~posix_file_system() {
 }
 
 void posix_file_system::make_directory() {
-  if (::mkdir(directory_.c_str(), S_IRWXU) != 0 && errno != EEXIST)
+  if (retry_on_eintr([&] { return ::mkdir(directory_.c_str(), S_IRWXU); }) != 0 && errno != EEXIST)
     throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
 }
 
@@ -181,11 +173,12 @@ void posix_file_system::make_directory() {
 /// directory needs this too: its creator may have been killed before the sync.
 void posix_file_system::sync_parent() {
   const auto parent = std::filesystem::path(directory_) / "..";
-  const int descriptor = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int descriptor = open_private(AT_FDCWD, parent.c_str(), O_RDONLY | O_DIRECTORY);
   if (descriptor < 0 && errno == EACCES)
     return; // another user created the directory
   // The parent of a mount point may be on a read-only image, which has no fsync.
-  const bool synced = descriptor >= 0 && (::fsync(descriptor) == 0 || is_unsupported(errno));
+  const bool synced =
+      descriptor >= 0 && (retry_on_eintr([&] { return ::fsync(descriptor); }) == 0 || is_unsupported(errno));
   const int error = errno;
   if (descriptor >= 0)
     ::close(descriptor);
@@ -211,7 +204,7 @@ void posix_file_system::lock() {
 }
 
 void posix_file_system::probe_lock() {
-  const int descriptor = ::openat(directory_descriptor_, lock_name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  const int descriptor = open_private(directory_descriptor_, lock_name, O_RDONLY);
   if (descriptor < 0 && is_shortage(errno))
     throw_open_error(posix_file_system::path_of(lock_name));
   if (descriptor < 0)
@@ -222,9 +215,8 @@ void posix_file_system::probe_lock() {
 
 int posix_file_system::open_entry(const std::string& name, int flags, bool may_wait) {
   for (;;) {
-    const int descriptor = above_standard_streams(
-        ::openat(directory_descriptor_, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK, owner_only));
-    if (descriptor >= 0)
+    const int descriptor = open_private(directory_descriptor_, name.c_str(), flags, may_wait);
+    if (descriptor >= 0 || (errno == EWOULDBLOCK && !may_wait))
       return descriptor;
     try {
       throw_open_error(name == "." ? directory_ : posix_file_system::path_of(name));
@@ -245,7 +237,7 @@ int posix_file_system::open_file_descriptor(const std::string& name, int flags, 
   if (descriptor < 0)
     return descriptor;
   struct stat info {};
-  if (::fstat(descriptor, &info) != 0)
+  if (retry_on_eintr([&] { return ::fstat(descriptor, &info); }) != 0)
     throw_io_error(name);
   if (S_ISREG(info.st_mode))
     return descriptor;
@@ -266,9 +258,12 @@ std::vector<std::string> posix_file_system::list() {
     throw_errno(directory_);
   }
   std::vector<std::string> names;
-  for (errno = 0; const auto* const entry = ::readdir(entries.get()); errno = 0)
-    names.emplace_back(entry->d_name);
-  if (errno != 0)
+  const auto read_rest = [&] {
+    for (errno = 0; const auto* const entry = ::readdir(entries.get()); errno = 0)
+      names.emplace_back(entry->d_name);
+    return -errno;
+  };
+  if (retry_on_eintr(read_rest) != 0)
     throw_errno(directory_);
   std::sort(names.begin(), names.end());
   std::erase(names, lock_name);
@@ -295,7 +290,8 @@ std::unique_ptr<file> posix_file_system::open_new(const std::string& name) {
 }
 
 void posix_file_system::discard(const std::string& name) {
-  if (::unlinkat(directory_descriptor_, name.c_str(), 0) != 0 && errno != ENOENT && !is_out_of_space(errno))
+  if (retry_on_eintr([&] { return ::unlinkat(directory_descriptor_, name.c_str(), 0); }) != 0 &&
+      errno != ENOENT && !is_out_of_space(errno))
     throw_io_error(name);
 }
 
@@ -370,7 +366,7 @@ void posix_file_system::truncate(const std::string& name, std::size_t bytes) {
 
 void posix_file_system::sync(const std::string& name) {
   const int descriptor = open_to_write(name).descriptor;
-  if (::fdatasync(descriptor) != 0)
+  if (retry_on_eintr([&] { return ::fdatasync(descriptor); }) != 0)
     throw_sync_error(path_of(name));
   // Data synced to an unlinked file is still lost, and an unlinked lock file no longer excludes other
   // processes.
@@ -383,7 +379,7 @@ void posix_file_system::sync(const std::string& name) {
 /// fine-grained timestamp, which made the following sync 40 % slower.
 void posix_file_system::check_not_unlinked(const std::string& name, int descriptor) const {
   struct statx info {};
-  if (::statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &info) != 0)
+  if (retry_on_eintr([&] { return ::statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &info); }) != 0)
     throw_io_error(name);
   if (info.stx_nlink == 0)
     throw disk_error(fmt::format("{}: was removed while it was in use", posix_file_system::path_of(name)));
@@ -391,7 +387,9 @@ void posix_file_system::check_not_unlinked(const std::string& name, int descript
 
 void posix_file_system::rename(const std::string& from, const std::string& to) {
   close_file(to);
-  if (::renameat(directory_descriptor_, from.c_str(), directory_descriptor_, to.c_str()) != 0)
+  if (retry_on_eintr([&] {
+        return ::renameat(directory_descriptor_, from.c_str(), directory_descriptor_, to.c_str());
+      }) != 0)
     throw_io_error(from);
   if (auto cached = open_files_.extract(from)) {
     cached.key() = to;
@@ -408,12 +406,13 @@ void posix_file_system::move_into(const std::string& subdirectory, const std::st
 void posix_file_system::remove(const std::string& name) {
   close_file(name);
   // A new snapshot repairs a directory from which the old one has been deleted.
-  if (::unlinkat(directory_descriptor_, name.c_str(), 0) != 0 && errno != ENOENT)
+  if (retry_on_eintr([&] { return ::unlinkat(directory_descriptor_, name.c_str(), 0); }) != 0 &&
+      errno != ENOENT)
     throw_io_error(name);
 }
 
 void posix_file_system::sync_directory() {
-  if (::fsync(directory_descriptor_) == 0)
+  if (retry_on_eintr([&] { return ::fsync(directory_descriptor_); }) == 0)
     return;
   if (is_unsupported(errno))
     throw directory_sync_unsupported(

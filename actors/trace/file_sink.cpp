@@ -1,7 +1,7 @@
 // Writes trace files.
 
 #include "actors/trace/binary_records.hpp"
-#include "actors/trace/standard_streams.hpp"
+#include "actors/trace/system_calls.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -22,13 +22,11 @@ constexpr auto write_interval = std::chrono::milliseconds(10);
 constexpr std::size_t flush_threshold_bytes = std::size_t{1} << 20U;
 constexpr std::size_t max_pending_bytes = std::size_t{16} << 20U;
 
-/// Opens with O_NONBLOCK, so that a FIFO without a reader fails instead of blocking.
+/// A FIFO without a reader fails instead of blocking. The file is private, because it has keys and values.
 int open_for_writing(const std::string& path, file_sink::open_mode mode) {
-  constexpr mode_t owner_only = 0600; // traces contain keys and values
   const int flags =
       mode == file_sink::open_mode::exclusive ? O_RDWR | O_EXCL | O_NOFOLLOW : O_WRONLY | O_TRUNC;
-  const int descriptor =
-      above_standard_streams(::open(path.c_str(), O_CREAT | O_CLOEXEC | O_NONBLOCK | flags, owner_only));
+  const int descriptor = open_private(AT_FDCWD, path.c_str(), O_CREAT | flags);
   if (descriptor >= 0)
     ::fcntl(descriptor, F_SETFL, ::fcntl(descriptor, F_GETFL) & ~O_NONBLOCK);
   return descriptor;

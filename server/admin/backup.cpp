@@ -193,7 +193,7 @@ void require_safe_target(const std::string& target, const std::string& source) {
                       target, outer.string()));
   if (source.empty())
     return;
-  const auto leftover = target.substr(0, target.find_last_not_of('/') + 1) + ".unfinished-copy";
+  const auto leftover = disk::staging_path_of(target.substr(0, target.find_last_not_of('/') + 1));
   for (const auto& outer : disk::ancestors_of(source + "/file"))
     if (std::filesystem::equivalent(outer, leftover, ignored))
       throw app::usage_error(

@@ -3,6 +3,7 @@
 #include "actors/state/key_value_store.hpp"
 #include "actors/trace/real_clock.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -56,7 +57,8 @@ node_trace::node_trace(const checked_options& options, std::size_t buffer_bytes,
   if (buffer_bytes > 0)
     buffer_.emplace(buffer_bytes);
   if (!options.trace_path.empty() &&
-      ::access((std::filesystem::path(options.trace_path).parent_path() / ".").c_str(), W_OK) != 0)
+      ::faccessat(AT_FDCWD, (std::filesystem::path(options.trace_path).parent_path() / ".").c_str(), W_OK,
+                  AT_EACCESS) != 0)
     throw std::system_error(errno, std::generic_category(), "cannot create the trace " + options.trace_path);
   // The tools replay the log on an empty key-value store, unless the trace says that they cannot.
   if (typeid(machine) != typeid(key_value_store))

@@ -6,6 +6,7 @@
 #include "server/app/options/plain_text.hpp"
 #include "server/store/text/ascii.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
@@ -104,7 +105,8 @@ using directive_map = std::map<std::string, std::string>;
 /// Redis takes a relative path from the working directory.
 std::optional<std::string> read_included_file(const std::string& path) {
   std::error_code error;
-  if (!std::filesystem::is_regular_file(path, error) || ::access(path.c_str(), R_OK) != 0 ||
+  if (!std::filesystem::is_regular_file(path, error) ||
+      ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 ||
       std::filesystem::file_size(path, error) > config_text.max_bytes())
     return std::nullopt;
   return disk::read_file(path, config_text);
