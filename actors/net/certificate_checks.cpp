@@ -3,9 +3,12 @@
 #include <arpa/inet.h>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <array>
+#include <memory>
 
 namespace troupe::net {
 
@@ -59,6 +62,58 @@ std::set<std::string> alternative_names(const X509* certificate) {
   return found;
 }
 
+/// Throws tls_error unless the certificate, and at least one CA if there are any, are valid now.
+void check_validity(asio::ssl::context& tls, const tls_files& files) {
+  const std::int64_t now = std::time(nullptr);
+  for (const auto& [begin, end] : chain_validity(tls.native_handle())) {
+    if (end < now)
+      throw tls_error(fmt::format("{}: expired at {}", files.certificate, format_unix_seconds(end)));
+    if (begin > now)
+      throw tls_error(fmt::format("{}: not valid before {}", files.certificate, format_unix_seconds(begin)));
+  }
+  const auto is_current = [now](validity_period period) { return period.begin <= now && now <= period.end; };
+  if (!files.ca.empty() && std::ranges::none_of(ca_validity(tls.native_handle()), is_current))
+    throw tls_error(fmt::format("{}: contains no CA certificate that is valid now", files.ca));
+}
+
+/// Throws tls_error unless the certificate's key usages allow it for one end of a connection.
+/// @param purpose  X509_PURPOSE_SSL_SERVER or X509_PURPOSE_SSL_CLIENT
+void check_purpose(asio::ssl::context& tls, const tls_files& files, int purpose) {
+  if (X509_check_purpose(SSL_CTX_get0_certificate(tls.native_handle()), purpose, 0) != 1)
+    throw tls_error(fmt::format("{}: unsuitable certificate purpose: its key usages do not allow {}",
+                                files.certificate,
+                                purpose == X509_PURPOSE_SSL_SERVER ? "serverAuth" : "clientAuth"));
+}
+
+/// Connects the two contexts in memory. A handshake is stricter than the verification of a chain: for
+/// example, TLS 1.3 has no signatures with the curve secp256k1.
+void check_handshake(SSL_CTX* server, SSL_CTX* client, const tls_files& files, std::time_t at) {
+  using connection = std::unique_ptr<SSL, decltype(&SSL_free)>;
+  const std::array ends{connection(SSL_new(client), SSL_free), connection(SSL_new(server), SSL_free)};
+  std::array<BIO*, 2> pipe{};
+  if (!ends[0] || !ends[1] || BIO_new_bio_pair(&pipe.front(), 0, &pipe.back(), 0) != 1)
+    throw std::bad_alloc();
+  SSL_set_connect_state(ends[0].get());
+  SSL_set_accept_state(ends[1].get());
+  for (std::size_t n = 0; n < ends.size(); ++n) {
+    SSL_set_bio(ends.at(n).get(), pipe.at(n), pipe.at(n));
+    X509_VERIFY_PARAM_set_time(SSL_get0_param(ends.at(n).get()), at);
+  }
+  SSL_set_num_tickets(ends[1].get(), 0); // the client would not read them
+  ERR_clear_error();
+  const auto is_finished = [](const connection& end) { return SSL_is_init_finished(end.get()) == 1; };
+  while (!std::ranges::all_of(ends, is_finished))
+    for (const auto& end : ends) {
+      const int error = SSL_get_error(end.get(), SSL_do_handshake(end.get()));
+      if (error == SSL_ERROR_NONE || error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
+        continue;
+      const char* const reason = ERR_reason_error_string(ERR_get_error());
+      ERR_clear_error();
+      throw tls_error(fmt::format("{}: a TLS handshake with this certificate and its key fails: {}",
+                                  files.certificate, reason != nullptr ? reason : "unknown error"));
+    }
+}
+
 } // namespace
 
 std::string format_unix_seconds(std::int64_t seconds) {
@@ -90,26 +145,6 @@ certificate_summary summarize(asio::ssl::context& tls) {
   return summary;
 }
 
-void check_validity(asio::ssl::context& tls, const tls_files& files) {
-  const std::int64_t now = std::time(nullptr);
-  for (const auto& [begin, end] : chain_validity(tls.native_handle())) {
-    if (end < now)
-      throw tls_error(fmt::format("{}: expired at {}", files.certificate, format_unix_seconds(end)));
-    if (begin > now)
-      throw tls_error(fmt::format("{}: not valid before {}", files.certificate, format_unix_seconds(begin)));
-  }
-  const auto is_current = [now](validity_period period) { return period.begin <= now && now <= period.end; };
-  if (!files.ca.empty() && std::ranges::none_of(ca_validity(tls.native_handle()), is_current))
-    throw tls_error(fmt::format("{}: contains no CA certificate that is valid now", files.ca));
-}
-
-void check_purpose(asio::ssl::context& tls, const tls_files& files, int purpose) {
-  if (X509_check_purpose(SSL_CTX_get0_certificate(tls.native_handle()), purpose, 0) != 1)
-    throw tls_error(fmt::format("{}: unsuitable certificate purpose: its key usages do not allow {}",
-                                files.certificate,
-                                purpose == X509_PURPOSE_SSL_SERVER ? "serverAuth" : "clientAuth"));
-}
-
 void check_peer_certificate(asio::ssl::context& tls, const tls_files& files, const std::string& node_name,
                             std::time_t at) {
   if (const auto name = summarize(tls).common_name; name != node_name)
@@ -124,6 +159,14 @@ void check_peer_certificate(asio::ssl::context& tls, const tls_files& files, con
       throw tls_error(fmt::format("{}: not trusted by {}: {}", files.certificate, files.ca,
                                   X509_verify_cert_error_string(result)));
   }
+  check_handshake(tls.native_handle(), tls.native_handle(), files, at);
+}
+
+void check_client_port_certificate(asio::ssl::context& tls, const tls_files& files) {
+  check_validity(tls, files);
+  check_purpose(tls, files, X509_PURPOSE_SSL_SERVER);
+  asio::ssl::context client(asio::ssl::context::tls_client);
+  check_handshake(tls.native_handle(), client.native_handle(), files, std::time(nullptr));
 }
 
 std::string check_initial_peer_certificate(asio::ssl::context& tls, const tls_files& files,

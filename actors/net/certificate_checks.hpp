@@ -29,15 +29,12 @@ std::string format_unix_seconds(std::int64_t seconds);
 std::string describe_expiry(std::string_view role, validity_period validity, std::int64_t now);
 
 certificate_summary summarize(asio::ssl::context& tls);
-/// Throws tls_error unless the certificate, and at least one CA if there are any, are valid now.
-void check_validity(asio::ssl::context& tls, const tls_files& files);
-/// Throws tls_error unless the certificate's key usages allow it for one end of a connection.
-/// @param purpose  X509_PURPOSE_SSL_SERVER or X509_PURPOSE_SSL_CLIENT
-void check_purpose(asio::ssl::context& tls, const tls_files& files, int purpose);
 /// Throws tls_error unless a peer with the same CAs accepts the certificate at that time, on both ends of a
 /// connection. Like that peer, it ignores expired certificates that the chain does not need.
 void check_peer_certificate(asio::ssl::context& tls, const tls_files& files, const std::string& node_name,
                             std::time_t at);
+/// Throws tls_error if clients that verify the certificate would refuse it, whichever CAs they trust.
+void check_client_port_certificate(asio::ssl::context& tls, const tls_files& files);
 /// Like `check_peer_certificate`, but returns a warning for a certificate that becomes valid within
 /// `max_early`, because the clock of its issuer may be ahead. Otherwise it returns an empty string.
 std::string check_initial_peer_certificate(asio::ssl::context& tls, const tls_files& files,

@@ -23,6 +23,20 @@ std::string tls_error_message(const boost::system::error_code& error) {
   return ERR_SYSTEM_ERROR(code) ? std::system_category().message(ERR_GET_REASON(code)) : error.message();
 }
 
+/// Whether OpenSSL has found no PEM block of the kind that it was looking for.
+bool is_wrong_format(const boost::system::error_code& error) {
+  const auto code = static_cast<unsigned>(error.value());
+  const int library = ERR_GET_LIB(code), reason = ERR_GET_REASON(code);
+  return library == ERR_LIB_OSSL_DECODER || (library == ERR_LIB_PEM && reason == PEM_R_NO_START_LINE) ||
+         (library == ERR_LIB_X509 && reason == X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
+}
+
+/// Lets a chain end at any CA of the file, and not only at a root. cert-manager's `ca.crt` can be an
+/// intermediate. As a flag of the store, this would also shorten the chain that OpenSSL sends.
+void trust_intermediates(X509_VERIFY_PARAM* parameters) {
+  X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN);
+}
+
 } // namespace
 
 asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mode mode, int min_version) {
@@ -40,24 +54,30 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
     needs_passphrase = true;
     return -1;
   });
-  const auto load = [](const std::string& path, auto&& loader) {
+  const auto load = [](const std::string& path, std::string_view contents, auto&& loader) {
     try {
       loader();
     } catch (const boost::system::system_error& error) {
       if (needs_passphrase)
         throw tls_error(path + ": a key with a passphrase is not supported");
+      if (is_wrong_format(error.code()))
+        throw tls_error(fmt::format("{}: expected {} in PEM format, which is text with a -----BEGIN line. "
+                                    "Convert DER or PKCS #12 with openssl",
+                                    path, contents));
       throw tls_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
     }
   };
   if (!files.certificate.empty()) {
-    load(files.certificate, [&] { context.use_certificate_chain_file(files.certificate); });
-    load(files.key, [&] { context.use_private_key_file(files.key, asio::ssl::context::pem); });
+    load(files.certificate, "a certificate", [&] { context.use_certificate_chain_file(files.certificate); });
+    load(files.key, "a private key",
+         [&] { context.use_private_key_file(files.key, asio::ssl::context::pem); });
     if (SSL_CTX_check_private_key(context.native_handle()) != 1) // such as a key of another algorithm
       throw tls_error(fmt::format("{}: the key does not match {}", files.key, files.certificate));
   }
   if (!files.ca.empty()) {
-    load(files.ca, [&] { context.load_verify_file(files.ca); });
+    load(files.ca, "CA certificates", [&] { context.load_verify_file(files.ca); });
     context.set_verify_mode(mode);
+    trust_intermediates(SSL_CTX_get0_param(context.native_handle()));
   }
   return context;
 }
@@ -90,7 +110,13 @@ int verify_own_certificate(SSL_CTX* tls, int purpose, std::time_t at) {
                       intermediates_of(tls));
   X509_STORE_CTX_set_purpose(verifier.get(), purpose);
   X509_STORE_CTX_set_time(verifier.get(), 0, at);
-  return X509_verify_cert(verifier.get()) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(verifier.get());
+  trust_intermediates(X509_STORE_CTX_get0_param(verifier.get()));
+  if (X509_verify_cert(verifier.get()) != 1)
+    return X509_STORE_CTX_get_error(verifier.get());
+  // A CA file that holds the certificate instead of its issuer trusts no other node.
+  const bool lacks_issuer = sk_X509_num(X509_STORE_CTX_get0_chain(verifier.get())) == 1 &&
+                            X509_self_signed(SSL_CTX_get0_certificate(tls), 0) != 1;
+  return lacks_issuer ? X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY : X509_V_OK;
 }
 
 } // namespace troupe::net

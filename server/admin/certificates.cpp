@@ -120,9 +120,9 @@ void write(const certified_key& pair, const net::tls_files& to) {
 
 certified_key read(const net::tls_files& from) {
   return {certificate_ptr(require(PEM_read_bio_X509(open(from.certificate).get(), nullptr, nullptr, nullptr),
-                                  "read " + from.certificate)),
+                                  "read a certificate in PEM format from " + from.certificate)),
           key_ptr(require(PEM_read_bio_PrivateKey(open(from.key).get(), nullptr, nullptr, nullptr),
-                          "read " + from.key))};
+                          "read a private key in PEM format from " + from.key))};
 }
 
 struct certificates_arguments {

@@ -18,12 +18,6 @@ namespace {
 
 using actors::log_level;
 
-/// Throws tls_error if clients that verify the certificate would refuse it, whichever CAs they trust.
-void check_client_port_certificate(asio::ssl::context& tls, const net::tls_files& files) {
-  net::check_validity(tls, files);
-  net::check_purpose(tls, files, X509_PURPOSE_SSL_SERVER);
-}
-
 /// Whether a client that connects to `name`, a host name or an IP address, accepts the certificate.
 bool is_valid_for(asio::ssl::context& tls, const std::string& name) {
   auto* const certificate = SSL_CTX_get0_certificate(tls.native_handle());
@@ -57,7 +51,7 @@ credentials::credentials(const server_arguments& arguments, const actors::host& 
     client_.context = common::client_listener_tls(files);
     client_.summary = net::summarize(*client_.context);
     try {
-      check_client_port_certificate(*client_.context, *files);
+      net::check_client_port_certificate(*client_.context, *files);
     } catch (const net::tls_error& error) { // the node starts, because the cluster may need its vote
       host_.log(log_level::warning, fmt::format("TLS handshakes with clients may fail: {}", error.what()));
     }
@@ -144,7 +138,7 @@ void credentials::reload_changed() {
 
 void credentials::reload_client_tls(const net::tls_files& files) {
   auto context = common::client_listener_tls(files).value();
-  check_client_port_certificate(context, files);
+  net::check_client_port_certificate(context, files);
   check_separate_authorities(&context, peer_tls());
   auto summary = net::summarize(context);
   const auto& current = client_.summary.names;
