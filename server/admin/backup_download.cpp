@@ -52,7 +52,9 @@ cluster::backup_part backup_download::receive_part() {
   std::string_view rest = input_;
   auto reply = store::next_reply(rest);
   for (; reply.empty(); reply = store::next_reply(rest = input_)) {
-    if (input_.size() > max_part_bytes || (!input_.empty() && input_[0] != '$' && input_[0] != '-'))
+    const auto line_bytes = std::min(input_.find("\r\n"), input_.size());
+    if (input_.size() > max_part_bytes || line_bytes > net::reply_parser::max_line_bytes ||
+        (!input_.empty() && input_[0] != '$' && input_[0] != '-'))
       node_.fail("protocol error: expected a part of a backup");
     const auto received = node_.receive(silence_timeout);
     if (received.empty())

@@ -5,5 +5,5 @@ troupe_library(troupe_client_ports PRECOMPILE caf
 
 # The client of the tools.
 troupe_library(troupe_resp_client
-  SOURCES resp_client.cpp
+  SOURCES reply_parser.cpp resp_client.cpp
   PUBLIC troupe_network troupe_resp)

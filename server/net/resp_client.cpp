@@ -3,7 +3,6 @@
 #include "actors/net/connection_race.hpp"
 #include "protocol/cluster/host_port.hpp"
 #include "server/resp/wire/command_encoder.hpp"
-#include "server/store/reply.hpp"
 
 #include <fmt/format.h>
 
@@ -15,21 +14,6 @@ namespace troupe::net {
 namespace {
 
 constexpr std::size_t read_chunk_bytes = 64 << 10;
-/// Bounds the recursion of the parser.
-constexpr int max_reply_depth = 1'000;
-
-/// Consumes one reply from the front of `text`. Precondition: the reply is complete.
-resp_reply parse_reply(const resp_client& client, std::string_view& text, int depth = 0) {
-  if (depth > max_reply_depth)
-    client.fail("protocol error: the reply is nested too deeply");
-  const auto token = *store::next_token(text);
-  if (token.is_null())
-    return {};
-  resp_reply reply{token.kind, std::string(token.kind == '*' ? "" : token.text), {}};
-  for (auto left = token.elements(); left > 0; --left)
-    reply.elements.push_back(parse_reply(client, text, depth + 1));
-  return reply;
-}
 
 /// Blocks until one of the host's addresses accepts a connection. Throws with the last error if none does.
 asio::ip::tcp::socket connect_to_any(const resp_client& client, asio::io_context& io,
@@ -178,16 +162,14 @@ void resp_client::start_read() {
       });
 }
 
-void resp_client::parse_replies() {
+void resp_client::parse_replies() try {
   std::string_view rest = input_;
-  if (!pending_.empty() && std::string_view("+-:$*").find(rest.front()) == std::string_view::npos)
-    fail("protocol error: the reply is not valid RESP");
   while (!pending_.empty()) {
-    auto encoded = store::next_reply(rest);
-    if (encoded.empty())
+    auto reply = parser_.parse(rest);
+    if (!reply)
       break;
     auto& first = pending_.front();
-    first.replies.push_back(parse_reply(*this, encoded));
+    first.replies.push_back(std::move(*reply));
     if (first.replies.size() < first.commands)
       continue;
     auto done = std::move(first);
@@ -195,6 +177,8 @@ void resp_client::parse_replies() {
     done.on_done(std::move(done.replies));
   }
   input_.erase(0, input_.size() - rest.size());
+} catch (const malformed_reply& error) {
+  fail(fmt::format("protocol error: {}", error.what()));
 }
 
 } // namespace troupe::net

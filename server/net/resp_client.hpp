@@ -3,6 +3,7 @@
 
 #include "actors/net/stream.hpp"
 #include "actors/runtime/asio.hpp"
+#include "server/net/reply_parser.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -17,18 +18,6 @@
 #include <vector>
 
 namespace troupe::net {
-
-/// A parsed RESP2 reply.
-struct resp_reply {
-  char kind = '_'; ///< the RESP type byte, such as `$` or `*`; `_` for null
-  std::string text;
-  std::vector<resp_reply> elements;
-
-  bool is_error() const { return kind == '-'; }
-  friend bool operator==(const resp_reply& a, const resp_reply& b) {
-    return a.kind == b.kind && a.text == b.text && a.elements == b.elements;
-  }
-};
 
 struct client_timeouts {
   std::chrono::milliseconds connect{10'000};
@@ -103,7 +92,8 @@ class resp_client {
   std::deque<pending_batch> pending_;
   std::string unsent_;
   std::string sending_;
-  std::string input_;
+  std::string input_; ///< what the parser has not seen
+  reply_parser parser_;
   bool is_writing_ = false;
   bool is_reading_ = false;
   bool may_be_wrong_port_ = false; ///< a plaintext connection has had no reply yet

@@ -7,7 +7,8 @@ set(troupe_units_target server_units)
 # sockets and the cluster.
 troupe_test(test_server_units UNIT
   LIBRARIES troupe_router troupe_server_disk troupe_peer troupe_workload troupe_counted_heap
-            troupe_client_ports troupe_log_reader troupe_rdb_reader troupe_test_fixtures troupe_test_property)
+            troupe_client_ports troupe_log_reader troupe_rdb_reader troupe_resp_client troupe_test_fixtures
+            troupe_test_property)
 troupe_test_sources(test_server_units random OPTIMIZE
   store/heap_oracle_test.cpp store/item_record_test.cpp store/item_table_test.cpp
   store/keyspace_fixture.cpp store/keyspace_test.cpp

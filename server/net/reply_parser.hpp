@@ -1,0 +1,60 @@
+#pragma once
+// Parses the RESP2 replies of Troupe or Redis.
+
+#include <cstddef>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace troupe::net {
+
+/// A parsed RESP2 reply.
+struct resp_reply {
+  char kind = '_'; ///< the RESP type byte, such as `$` or `*`; `_` for null
+  std::string text;
+  std::vector<resp_reply> elements;
+
+  bool is_error() const { return kind == '-'; }
+  friend bool operator==(const resp_reply& a, const resp_reply& b) {
+    return a.kind == b.kind && a.text == b.text && a.elements == b.elements;
+  }
+};
+
+struct malformed_reply : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+/// Takes the input in pieces of any size, and looks at each byte once. It allocates memory for what has
+/// arrived, whatever lengths the input declares.
+class reply_parser {
+ public:
+  /// For a status, an error, a number or a length, with its CRLF. A bulk string is not a line.
+  static constexpr std::size_t max_line_bytes = std::size_t{1} << 20U;
+  /// Arrays within arrays. Comparing and destroying a reply are recursive.
+  static constexpr std::size_t max_depth = 1'000;
+
+  /// Consumes `input` up to the end of the next reply, and returns that. If the reply is incomplete, consumes
+  /// everything and returns nullopt.
+  /// @throws malformed_reply, after which the parser is unusable
+  std::optional<resp_reply> parse(std::string_view& input);
+
+ private:
+  /// An array that lacks elements, or a bulk string that lacks bytes, including those of its CRLF.
+  struct unfinished_value {
+    resp_reply value;
+    std::size_t missing;
+  };
+
+  // Each returns a value if it has completed one.
+  std::optional<resp_reply> continue_line(std::string_view& input);
+  std::optional<resp_reply> continue_string(std::string_view& input);
+  std::optional<resp_reply> begin_value(char kind, std::string_view text);
+  std::optional<resp_reply> add_to_innermost(std::size_t count);
+
+  std::string line_;
+  std::vector<unfinished_value> unfinished_; ///< the innermost is last
+};
+
+} // namespace troupe::net
