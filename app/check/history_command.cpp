@@ -168,7 +168,7 @@ void add_history_command(CLI::App& app, exit_status& status) {
                   "3 for unreadable input or a usage error. The highest status wins.");
   command->add_option("files", options->files, "History files; - reads standard input")->required();
   command->add_option("--format", options->format, "File format; detected from the first line by default")
-      ->check(CLI::IsMember({"any", "troupe", "jepsen", "edn", list_append}))
+      ->transform(CLI::IsMember({"any", "troupe", "jepsen", "edn", list_append}, CLI::ignore_case))
       ->capture_default_str();
   command
       ->add_option("--time-limit", options->time_limit_s,

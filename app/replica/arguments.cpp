@@ -122,7 +122,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
                "troupe-replica");
   app.add_option("arguments", args, "the simulator's port (UDP only), this replica's id, and its peers' ids");
   app.add_option("--transport", transport, "datagram, stream or seqpacket (default: auto-detect)")
-      ->check(CLI::IsMember(json::transport_names));
+      ->transform(CLI::IsMember(json::transport_names, CLI::ignore_case));
   app.add_option("--election-timeout-min", timeouts.election_timeout_min_ms,
                  "minimum election timeout, ms; must be the same for all replicas")
       ->capture_default_str();
@@ -162,7 +162,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
       ->check(CLI::Range(0, 1024));
   app.add_option("--log-level", level, "error, warning, info or debug")
       ->capture_default_str()
-      ->check(CLI::IsMember({"error", "warning", "info", "debug"}));
+      ->transform(CLI::IsMember({"error", "warning", "info", "debug"}, CLI::ignore_case));
 
   if (!parse_command_line(app, argc, argv))
     return std::nullopt;

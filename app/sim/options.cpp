@@ -117,7 +117,8 @@ void add_replica_options(CLI::App& app, options& opts) {
                  "datagram (UDP), stream or seqpacket (Unix sockets), or maelstrom (a lin-kv node, on "
                  "standard input and output). The replica's file name does not tell which; diagnose finds it")
       ->capture_default_str()
-      ->check(CLI::IsMember(std::vector<std::string>(transport_names.begin(), transport_names.end())));
+      ->transform(CLI::IsMember(std::vector<std::string>(transport_names.begin(), transport_names.end()),
+                                CLI::ignore_case));
   app.add_option("--protocol", opts.protocol_argument,
                  "A file that says which of the replica's messages are which of Raft's, where Troupe is "
                  "wrong or unsure")

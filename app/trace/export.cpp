@@ -117,8 +117,8 @@ void add_export(CLI::App& app, exit_status& status) {
   options->input.add_options(*command);
   command->add_option("--to", options->to, "perfetto, or history for troupe-check")
       ->required()
-      ->check(reject_removed_format)
-      ->check(CLI::IsMember({"perfetto", "history"}));
+      ->transform(CLI::IsMember({"perfetto", "history"}, CLI::ignore_case))
+      ->transform(CLI::Validator(reject_removed_format, "")); // the last one runs first
   command->add_option("-o,--out", options->out, "Output file (- for stdout)")->capture_default_str();
   command
       ->add_option("--from", options->from_s, "perfetto: start time, in seconds since the start of the run")

@@ -199,8 +199,9 @@ void add_show(CLI::App& app, exit_status& status) {
       ->add_option(
           "--actor", options->filter.actors,
           "Filter by actor: network, peer_network, router, raft, log_store, applier, supervisor or net")
-      ->check(CLI::IsMember(
-          {"network", "peer_network", "router", "raft", "log_store", "applier", "supervisor", "net"}));
+      ->transform(CLI::IsMember(
+          {"network", "peer_network", "router", "raft", "log_store", "applier", "supervisor", "net"},
+          CLI::ignore_case));
   command->add_option(
       "--type", options->filter.types,
       "Filter by message type, including wrapped messages, by command name, by decision, or by `output`");

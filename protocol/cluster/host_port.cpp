@@ -1,5 +1,7 @@
 #include "protocol/cluster/host_port.hpp"
 
+#include "protocol/cluster/host_case.hpp"
+
 #include <arpa/inet.h> // only for conversions of text
 #include <fmt/format.h>
 
@@ -92,7 +94,8 @@ bool is_ip_address(std::string_view host) { return host.find(':') != host.npos |
 bool is_wildcard_host(std::string_view host) { return host == "0.0.0.0" || host == "::"; }
 
 bool is_loopback_host(std::string_view host) {
-  return host == "localhost" || host == "::1" || (host.starts_with("127.") && is_ipv4_address(host));
+  return is_same_host(host, "localhost") || host == "::1" ||
+         (host.starts_with("127.") && is_ipv4_address(host));
 }
 
 } // namespace troupe

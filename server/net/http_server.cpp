@@ -55,7 +55,7 @@ std::string_view view(boost::beast::string_view text) { return {text.data(), tex
 
 /// Checks the Host header to prevent DNS rebinding, where a web page points its own domain at 127.0.0.1.
 bool is_local_host(std::string_view host) {
-  return host.substr(0, host.find(':')) == "localhost" || resp::is_loopback(host);
+  return store::equals_ignore_case(host.substr(0, host.find(':')), "localhost") || resp::is_loopback(host);
 }
 
 } // namespace

@@ -45,7 +45,7 @@ void add_chaos_command(CLI::App& app, int& status) {
   command
       .add_option("--read-consistency", given->read_consistency,
                   "Keep this setting throughout (default: random, and changed under load)")
-      ->check(CLI::IsMember({"quorum", "lease"}));
+      ->transform(CLI::IsMember({"quorum", "lease"}, CLI::ignore_case));
   command.callback([given, &status] { status = run_servers(*given); });
 }
 

@@ -70,7 +70,7 @@ TEST_CASE("troupe-replica: rejects invalid arguments with a one-line error and s
 TEST_CASE("troupe-replica: four digits are a port if an id follows and no socket has that name") {
   // No socket is named 1024, and 0000 is an id, so the replica uses UDP.
   const temp_directory empty;
-  replica_process replica({"1024", "0000", "0001", "--log-level", "info"}, empty.path());
+  replica_process replica({"1024", "0000", "0001", "--log-level", "INFO"}, empty.path());
   replica.await_output("\n"); // the signal handlers are installed by then
   replica.signal(SIGTERM);
   CHECK(replica.wait() == 0);

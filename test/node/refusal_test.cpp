@@ -56,6 +56,10 @@ TEST_CASE_FIXTURE(node_fixture, "node: a wrong option is named, and leaves no di
       {[](auto& o) { o.initial_cluster["b"] = "127.0.0.1"; },
        "initial_cluster: \"127.0.0.1\" is not HOST:PORT"},
       {[](auto& o) { o.initial_cluster["b"] = o.initial_cluster["c"]; }, "twice"},
+      {[](auto& o) {
+         o.initial_cluster = {{"a", "LOCALHOST:1"}, {"b", "localhost:1"}};
+       },
+       "lists localhost:1 twice"},
       {[](auto& o) { o.initial_cluster["b"] = "0.0.0.0:1"; }, "a wildcard belongs in the option listen"},
       {[](auto& o) { o.initial_cluster["b"] = "b.example:1"; }, "peer_certs: is required"},
       {[](auto& o) { o.listen = "0.0.0.0:7111"; }, "peer_certs: is required"},

@@ -1,6 +1,7 @@
 #include "actors/node/process/options_check.hpp"
 
 #include "actors/node/applier/node_members.hpp"
+#include "protocol/cluster/host_case.hpp"
 #include "protocol/quote.hpp"
 
 #include <fmt/format.h>
@@ -53,8 +54,11 @@ node_identity check_identity(const node_options& options) {
            fmt::format("no node can connect to {}; a wildcard belongs in the option listen", text));
     expect(is_loopback_host(address.host) || !options.peer_certs.empty(), "peer_certs",
            fmt::format("is required, because {} is not on loopback", text));
-    expect(std::ranges::count(identity.listed, to_string(address), &endpoint::address) == 0,
-           "initial_cluster", fmt::format("lists {} twice", text));
+    const auto has_address = [&](const endpoint& other) {
+      return is_same_host(other.address, to_string(address));
+    };
+    expect(std::ranges::none_of(identity.listed, has_address), "initial_cluster",
+           fmt::format("lists {} twice", text));
     identity.listed.push_back({name, to_string(address)});
   }
   return identity;

@@ -58,7 +58,7 @@ void add_diagnose_command(CLI::App& app, int& status) {
                    "Play only these runs, or scenarios of the course, and print their evidence")
       ->type_name("RUN")
       ->delimiter(',')
-      ->check(CLI::IsMember(names).description("NAME"));
+      ->transform(CLI::IsMember(names, CLI::ignore_case).description("NAME"));
   command->add_flag("--verbose", opts->verbose, "Print the evidence and the source lines of each finding");
   command
       ->add_option("--time-limit", opts->time_limit_s, "End after about this time, and report what has run")

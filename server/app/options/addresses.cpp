@@ -1,5 +1,6 @@
 #include "server/app/options/addresses.hpp"
 
+#include "protocol/cluster/host_case.hpp"
 #include "server/app/process/listeners.hpp"
 #include "server/cluster/bootstrap.hpp"
 
@@ -160,7 +161,7 @@ std::vector<cluster::listed_member> parse_initial_cluster(const std::vector<std:
       continue;
     auto member = parse_listed_member(entry.substr(begin, entry.find_last_not_of(" \t\n") + 1 - begin));
     for (const auto& [name, address] : list)
-      if (name == member.name || address == member.address)
+      if (name == member.name || is_same_host(address, member.address))
         throw usage_error(
             fmt::format("--initial-cluster lists {} twice", name == member.name ? name : address));
     if (list.size() == max_members)

@@ -11,6 +11,7 @@
 #include "server/app/process/resources.hpp"
 #include "server/cluster/bootstrap.hpp"
 #include "server/common/passwords.hpp"
+#include "server/store/text/ascii.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -76,7 +77,8 @@ option_type choice(Enum& target, const std::vector<named_value<Enum>>& choices,
   for (const auto& next : choices)
     names += (names.empty() ? "" : ",") + next.first;
   const auto parse = [&target, choices, names](const CLI::Option& option) {
-    const auto found = std::ranges::find(choices, text_of(option), &named_value<Enum>::first);
+    const auto found = std::ranges::find_if(
+        choices, [&](const auto& next) { return store::equals_ignore_case(next.first, text_of(option)); });
     if (found == choices.end())
       throw CLI::ValidationError(fmt::format("{} not in {{{}}}", text_of(option), names));
     target = found->second;
@@ -423,10 +425,10 @@ void apply_redis_log_level(const CLI::App& app, log_level& level) {
   if (app.count("--log-level") > 0 || app.count("--loglevel") == 0)
     return;
   const auto name = text_of(*app.get_option("--loglevel"));
-  if (!levels.contains(name))
+  if (!levels.contains(store::to_lower(name)))
     throw option_error("--loglevel",
                        fmt::format("--loglevel {}: expected error, warning, info or debug", name));
-  level = levels.at(name);
+  level = levels.at(store::to_lower(name));
 }
 
 std::string server_password(const std::string& path) {

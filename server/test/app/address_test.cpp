@@ -94,12 +94,21 @@ TEST_CASE("addresses: a join that the cluster cannot connect back to changes not
   CHECK(members(first).back().starts_with(old_member));
 }
 
+TEST_CASE("addresses: host names and the choices of options may have capitals") {
+  server_process first, second;
+  form_cluster({{first, "alpha", {"--log-level", "INFO", "--topology", "Cluster"}, "LOCALHOST"},
+                {second, "beta", {"--loglevel", "NOTICE", "--topology", "CLUSTER"}, "Localhost"}});
+  await_listed(first, fmt::format("beta  Localhost:{}  ", second.peer_port()));
+  CHECK(reply_of(first.port(), "CLUSTER SLOTS").find(":16383") != std::string::npos);
+}
+
 TEST_CASE("addresses: an unusable address is rejected at startup") {
   for (const auto& [arguments, error] :
        {std::pair("--advertise 0.0.0.0", "a wildcard is only for --bind"),
         {"--advertise-peer '[0::0]:1'", "a wildcard is only for --bind"},
         {"--advertise host:0", "--advertise host:0: expected a host name"},
         {"--data d --initial-cluster a=a:1,b=b:1 --advertise-peer 10.0.0.1", "requires --peer-certs"},
+        {"--data d --initial-cluster a=localhost:1,b=LOCALHOST:1", "lists localhost:1 twice"},
         {"--advertise-http-port 1", "requires --http-port"}}) {
     const auto result = run_server_command(arguments, "timeout 60");
     CHECK_MESSAGE(result.contains(error), result.output);

@@ -56,16 +56,16 @@ intercepted intercept(const tcp_listener& listener, const context_ptr& tls) {
 
 /// @param arguments  the troupe-admin arguments that precede the address to connect to
 void check_host_verification(const credentials& files, const std::string& arguments) {
-  for (const std::string host : {"localhost", "127.0.0.1"})
+  for (const std::string host : {"localhost", "LocalHost", "127.0.0.1"})
     for (const std::string certificate : {"localhost", "127.0.0.1", "alpha"}) {
       INFO(arguments, " ", host, ", certificate of ", certificate);
       const tcp_listener listener;
       auto result = std::async(std::launch::async, run_admin_command,
                                fmt::format("{} {}:{}", arguments, host, listener.port()), "");
       const auto seen = intercept(listener, files.context(certificate));
-      if (host == certificate) {
+      if (::strcasecmp(host.c_str(), certificate.c_str()) == 0) {
         CHECK(seen.first_record.ends_with("secret\r\n"));
-        CHECK(seen.sni == (host == "localhost" ? host : ""));
+        CHECK(seen.sni == (host == "127.0.0.1" ? "" : host));
       } else {
         CHECK(seen.first_record == "");
         CHECK(result.get().contains("mismatch"));
