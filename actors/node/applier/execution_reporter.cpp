@@ -14,7 +14,7 @@ void execution_reporter::on_executed(replica_id node, const write_sequence& writ
   known.number = write.number;
   known.unreported_bytes += bytes;
   known.is_due |= ++known.unreported >= std::min(++known.in_period / 3, write_window::max_writes / 4) ||
-                  known.unreported_bytes >= write_window::probe_bytes / 4;
+                  known.unreported_bytes >= write_window::min_bytes / 4;
 }
 
 void execution_reporter::on_loaded(replica_id node, session_id session, std::uint64_t number) {

@@ -47,7 +47,6 @@ void write_window::update(instant now) {
         std::max<duration>(now - std::max(last.sent_at, resent_at_), std::chrono::microseconds(1));
     bytes_per_second_ = static_cast<double>(last.bytes_in_flight) / in_seconds(took);
     min_latency_ = std::min(took, is_probing_ ? max_transfer_time : min_latency_);
-    has_spare_rate_ = last.writes_in_flight >= 4 && took <= 3 * min_latency_;
     if (is_probing_ || now >= period_began_at_ + max_backlog) {
       last_peak_ = is_probing_ ? 0 : peak_;
       peak_ = 0;
@@ -73,25 +72,19 @@ std::size_t write_window::growth_limit() const {
 
 bool write_window::has_room(instant now) const {
   const auto count = in_flight_.size();
-  if (count >= growth_limit() || cost_ * static_cast<std::int64_t>(count) >= max_backlog)
+  if (count >= growth_limit() || bytes_ >= max_bytes ||
+      cost_ * static_cast<std::int64_t>(count) >= max_backlog)
     return false;
   if (is_probing(now))
-    return count < probe_writes && bytes_ < probe_bytes;
-  return bytes_ < byte_limit();
-}
-
-/// What the links and disks have lately carried in the allowed time. They may have a rate to spare, since a
-/// slow sync delays many bytes no longer than few.
-std::size_t write_window::byte_limit() const {
-  const auto carried = bytes_per_second_ * in_seconds(min_latency_ + max_transfer_time);
-  return static_cast<std::size_t>(
-      std::clamp<double>(carried, has_spare_rate_ ? probe_bytes : min_bytes, max_bytes));
+    return count < probe_writes && bytes_ < min_bytes;
+  return bytes_ < min_bytes ||
+         static_cast<double>(bytes_) < bytes_per_second_ * in_seconds(min_latency_ + max_transfer_time);
 }
 
 /// Few bytes in flight show the latency of the links, and not their rate.
 duration write_window::expected_time(std::size_t bytes) const {
   const auto executing = cost_ * static_cast<std::int64_t>(in_flight_.size() + 1);
-  if (bytes_ < std::min(probe_bytes, byte_limit()) / 2 || is_probing_)
+  if (bytes_ < min_bytes / 2 || is_probing_)
     return executing;
   const std::chrono::duration<double> transfer(
       std::min(static_cast<double>(bytes_ + bytes) / bytes_per_second_, 2 * in_seconds(max_transfer_time)));

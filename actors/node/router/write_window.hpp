@@ -13,10 +13,10 @@ namespace troupe::actors {
 class write_window {
  public:
   static constexpr std::size_t max_writes = 4'096;
-  static constexpr std::size_t min_bytes = 32 << 10, max_bytes = 16 << 20;
+  static constexpr std::size_t max_bytes = 16 << 20;
   /// The limits until the first write after a pause has shown how long such writes take.
   static constexpr std::size_t probe_writes = 8;
-  static constexpr std::size_t probe_bytes = 512 << 10;
+  static constexpr std::size_t min_bytes = 512 << 10;
   /// How long the state machines may need for the writes in flight, and how much longer than for a lone write
   /// the links and disks may.
   static constexpr duration max_backlog = std::chrono::milliseconds(700);
@@ -49,7 +49,6 @@ class write_window {
   void update(instant now);
   bool is_probing(instant now) const;
   std::size_t growth_limit() const;
-  std::size_t byte_limit() const;
 
   replica_id self_;
   std::vector<replica_id> voters_;
@@ -68,7 +67,6 @@ class write_window {
   duration cost_{0};            ///< of a write, for this node or for the majority, whichever is slower
   duration min_latency_{0};     ///< since the last pause; the part of a write's time that is no queue
   double bytes_per_second_ = 0; ///< as the last finished write has experienced it
-  bool has_spare_rate_ = false; ///< whether several writes have just taken little longer than a lone one
 };
 
 } // namespace troupe::actors

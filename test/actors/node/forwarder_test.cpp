@@ -216,18 +216,6 @@ TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows the rate of 
   CHECK(count_sent() == expected);
 }
 
-TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: a very slow link gets only two seconds of writes") {
-  submit(300, 10'000);
-  std::size_t sent = count_sent();
-  for (std::uint64_t executed = 1; executed <= 40; ++executed) {
-    now = now + 160ms;
-    execute(executed);
-    sent += count_sent();
-    if (executed >= 20)
-      CHECK(sent - executed <= 15);
-  }
-}
-
 TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it keeps a queue short that has overflowed, but no other") {
   constexpr auto cost = write_window::max_backlog / write_window::probe_writes;
   submit(write_window::probe_writes);
