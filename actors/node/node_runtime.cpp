@@ -18,6 +18,8 @@ raft::options node_raft_options(std::chrono::milliseconds election, std::chrono:
   auto options = cluster::tcp_raft_options(election, heartbeat);
   options.startup_delay = heartbeat / 5; // founding has shown that all members run
   options.max_snapshot_bytes = SIZE_MAX;
+  // The write window aims at a backlog of 2 s, so a much longer one means that the leader's link is too slow.
+  options.max_commit_delay = options.max_commit_delay * 2 / 3;
   return options;
 }
 

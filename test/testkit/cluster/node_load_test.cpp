@@ -99,6 +99,31 @@ TEST_CASE_FIXTURE(busy_nodes, "load: a burst that can be worked off within the t
   CHECK(count(outcome::ok) == requests().size());
 }
 
+TEST_CASE_FIXTURE(busy_nodes, "load: a leader whose links cannot carry its own burst gives way in time") {
+  const auto loaded = elect();
+  const auto other = follower();
+  for (const auto id : {follower(0), follower(1)})
+    network().set_quality(loaded, id, testkit::link_quality{.bandwidth = 60'000});
+  for (int i = 0; i < 300; ++i)
+    write_at(loaded, 10'000);
+  duration longest{0};
+  for (const auto end = now() + 8s; now() < end;)
+    longest = std::max(longest, await(write_at(other)));
+  CHECK(longest <= 4s);
+}
+
+TEST_CASE_FIXTURE(busy_nodes, "load: a load that fills the links of all members does not move the leader") {
+  const auto first = elect();
+  for (const auto from : ids())
+    for (const auto to : ids())
+      network().set_quality(from, to, testkit::link_quality{.bandwidth = 300'000});
+  offer(first, 10ms, 20s, 10'000);
+  for (int i = 0; i < 200; ++i) {
+    run_for(100ms);
+    REQUIRE(leader() == first);
+  }
+}
+
 TEST_CASE_FIXTURE(busy_nodes, "load: slow writes that follow cheap ones at once are not all admitted") {
   const auto loaded = follower(0);
   for (int i = 0; i < 200; ++i)
