@@ -116,7 +116,8 @@ void check_site(const http_request& request, bool listens_on_loopback) {
   const auto name = host.substr(0, host.find(':'));
   in_addr address{};
   const bool is_address = ::inet_pton(AF_INET, name.c_str(), &address) == 1;
-  if (name != "localhost" && !(is_address && (is_loopback(address) || !listens_on_loopback)))
+  if (!boost::beast::iequals(name, "localhost") &&
+      !(is_address && (is_loopback(address) || !listens_on_loopback)))
     refuse(403, "Invalid Host header: use localhost, or the address on which the program listens.");
   if (request.count(http::field::origin) > 0 && std::string(request[http::field::origin]) != "http://" + host)
     refuse(403, "Requests from other sites are refused.");

@@ -253,7 +253,7 @@ std::filesystem::path failure_directory() {
     constexpr auto name = "troupe-failures";
     std::error_code error;
     std::filesystem::create_directory(name, error);
-    if (!error && ::access(name, W_OK | X_OK) == 0)
+    if (!error && ::eaccess(name, W_OK | X_OK) == 0)
       return name;
     auto path = (app::temp_directory_path() / "troupe-failures-XXXXXX").string();
     if (!::mkdtemp(path.data()))

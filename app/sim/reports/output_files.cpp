@@ -82,7 +82,7 @@ void reject_stdout(const std::string& file, std::string_view kind) {
 
 void require_writable_parent(const std::string& file) {
   const auto directory = std::filesystem::path(file).parent_path() / ".";
-  if (!file.empty() && ::access(directory.c_str(), W_OK | X_OK) != 0)
+  if (!file.empty() && ::eaccess(directory.c_str(), W_OK | X_OK) != 0)
     throw app::usage_error(fmt::format("{}: {}", file, std::strerror(errno)));
 }
 

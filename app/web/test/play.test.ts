@@ -361,6 +361,7 @@ test("bad requests and a port that is taken get a clear error", async () => {
   const silent = readAll(open());
   const cases: [string, RegExp][] = [
     [post("Host: localhost:1\r\nOrigin: http://localhost:1"), / 200 /],
+    [post("Host: LOCALHOST"), / 200 /],
     [post("Host: localhost.example"), / 403 .*Host/s],
     [post("Host: 10.0.0.1"), / 403 .*Host/s],
     [post("Host: localhost:1\r\nOrigin: http://localhost:2"), / 403 .*other sites/s],
