@@ -1,6 +1,6 @@
 // The trace viewer's entry point. Loads the embedded trace and connects the components.
 
-import { elections, faults, unanswered, withNeighbours, type Bookmark } from "./model/bookmarks";
+import { elections, failed, faults, unanswered, withNeighbours, type Bookmark } from "./model/bookmarks";
 import type { AxisKind } from "./model/axis";
 import { firstViolation } from "./model/failure";
 import { focusOn } from "./model/focus";
@@ -65,7 +65,10 @@ async function main(): Promise<void> {
     jumpTo(view, view.axis ?? bestAxis);
   };
   const showSlow = (request: Operation) => showView(slowView(trace, request));
-  const toSlow = (by: 1 | -1) => slowest.length > 0 && showSlow(slowest.at(Math.max(-1, slowest.indexOf(focus.operation!) + by) % slowest.length)!);
+  const toSlow = (by: 1 | -1) => {
+    const chosen = trace.operations.all[store.current.request] ?? focus.operation; // the focus changes only with the next frame
+    if (slowest.length > 0) showSlow(slowest.at(Math.max(-1, slowest.indexOf(chosen) + by) % slowest.length)!);
+  };
   const jumpToViolation = () => violation && showView(views[0]);
   renderHeader(trace, jumpToViolation);
   renderFindings(trace.header, (row) => {
@@ -86,6 +89,7 @@ async function main(): Promise<void> {
   const toElection = bookmarks.add("Elections", "e", elections(trace));
   const toFault = bookmarks.add("Faults", "f", faults(trace));
   const toUnanswered = bookmarks.add("No reply", "u", unanswered(trace));
+  const toFailed = bookmarks.add("Failed", "x", failed(trace));
   const axisChoice = find<HTMLSelectElement>("#axis-kind");
   const showAxis = (axis: AxisKind) => timeline.show(store.current.from, store.current.to, axis);
   axisChoice.addEventListener("change", () => showAxis(axisChoice.value as AxisKind));
@@ -180,7 +184,8 @@ async function main(): Promise<void> {
     { keys: ["e", "E"], label: "next and previous election", action: (e) => toElection(e.key === "e" ? 1 : -1) },
     { keys: ["f", "F"], label: "next and previous fault", action: (e) => toFault(e.key === "f" ? 1 : -1) },
     { keys: ["u", "U"], label: "next and previous request without a reply", action: (e) => toUnanswered(e.key === "u" ? 1 : -1) },
-    { keys: ["s", "S"], label: "next and previous of the slowest requests", action: (e) => void toSlow(e.key === "s" ? 1 : -1) },
+    { keys: ["x", "X"], label: "next and previous failed request", action: (e) => toFailed(e.key === "x" ? 1 : -1) },
+    { keys: ["s", "S"], label: "next and previous of the slowest requests", action: (e) => toSlow(e.key === "s" ? 1 : -1) },
     { keys: ["v"], label: "go to the failure", action: () => void jumpToViolation() },
     { keys: ["/"], label: "search", action: () => searchBox.focus() },
     { keys: ["n", "N"], label: "next and previous match", action: (e) => searchBox.step(e.key === "n" ? 1 : -1) },
@@ -218,7 +223,7 @@ function listenToPointer(trace: Trace, store: ViewStore, timeline: Timeline, sel
     const scene = drawn();
     if (!scene) return { row: -1, label: "" };
     const operation = operationAt(scene, x, y);
-    if (operation) return { row: operation.attempts[0]?.row ?? Math.max(0, trace.rowAt(operation.call)), operation, label: `${summaryOf(operation, 12)} from ${operation.client}` };
+    if (operation) return { row: trace.operations.firstRowOf(operation), operation, label: `${summaryOf(operation, 12)} from ${operation.client}` };
     const row = rowAt(scene, x, y);
     return { row, label: row < 0 ? "" : abbreviate(trace.noteOf(row), 100) || titleOf(trace.row(row)) };
   };

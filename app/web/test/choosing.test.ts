@@ -112,7 +112,56 @@ test("one click leads to the slowest request, and a key to the next ones", () =>
     assert.match(listed[0], /^1\.\d+ s$/, "it has waited for an election");
     await press(page, "s", "s", "Shift+S");
     assert.equal(await field(page, "latency"), listed[1]);
+    await page.evaluate(() => [..."sss"].forEach((key) => document.body.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true }))));
+    await waitForRender(page);
+    assert.equal(await field(page, "latency"), listed[4], "each of several keys within one frame counts");
   }));
+
+test("a request that has reached no replica is shown with its own message", () =>
+  inspect(killed.url, async (page) => {
+    const lost = killed.records.filter((r) => r.outcome === "dead" && r.type === "put");
+    assert.ok(lost.length > 0);
+    for (const { MID } of lost) {
+      await page.selectOption('select[aria-label="No reply"]', (await page.getAttribute(`option:has-text("${MID}")`, "value"))!);
+      await waitForRender(page);
+      assert.deepEqual([await field(page, "MID"), await field(page, "reply")], [MID, "no reply"]);
+      assert.ok((await text(page, "#details h2")).endsWith(`put #${killed.records.find((r) => r.MID === MID)!.id}`));
+    }
+  }));
+
+test("a redirect that the client has not followed is told from no reply", () => {
+  const drill = temporaryFile("redirect.txt", "start 3 replicas\nelect 1\nrun 500 ms\nclient A gets x at 2\nrun 100 ms\nexpect reply A: redirect to 1\ncrash 1\nclient B gets x at 1\nrun 100 ms\n");
+  return inspect(`${recordedReport("redirect", `troupe-sim drill ${drill} --trace`).url}#at=0`, async (page) => {
+    for (const reply of ["only a redirect, which the client has not followed", "no reply"]) {
+      await press(page, "u");
+      assert.equal(await field(page, "reply"), reply);
+    }
+  });
+});
+
+/** The period that the timeline shows, in seconds. */
+async function shownPeriod(page: Page): Promise<number[]> {
+  await press(page, "l");
+  const link = new URLSearchParams(new URL((await page.getAttribute("#link[data-copied]", "data-copied"))!).hash.slice(1));
+  return ["from", "to"].map((name) => Number(link.get(name)));
+}
+
+test("a key leads to a request that has timed out at a node, and shows all of it", () => {
+  const id = { client: "0000", MID: "m-1" };
+  const at = (s: number, to: string, type: string, content: object) => ({ event: "message", replica: "0000", from: "outside", to, type, sent: s * 1e9, begin: s * 1e9, end: s * 1e9, content });
+  const { url } = writeReport("timed-out", { mode: "real", replica: "0000" }, [
+    { event: "start", at: 0, replica: "0000", text: "the node a" },
+    at(1, "router", "submitted", { list: [{ id, command: ["DEPOSIT", "ann", "7"], is_read: false }] }),
+    at(11, "caller", "send_reply", { reply: { type: "client_fail", id, reason: "timed out" } }),
+    { event: "end", at: 60e9 },
+  ]);
+  return inspect(url, async (page) => {
+    assert.equal(await text(page, '[aria-label="Failed"] option'), "Failed (1)");
+    await press(page, "x");
+    assert.deepEqual([await field(page, "reply"), await field(page, "latency")], ["failed: timed out", "10.000 s"]);
+    assert.deepEqual(await shownPeriod(page), [0, 12]);
+  });
+});
 
 test("the refusal before a failover is on the screen, and each event of its messages gives the reason", () =>
   inspect(killed.url, async (page) => {

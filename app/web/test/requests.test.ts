@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
+import { faults as faultBookmarks } from "../src/model/bookmarks";
 import { Outcome, type Operation } from "../src/model/operations";
 import { Trace } from "../src/model/trace";
 import { programs } from "./reports";
@@ -153,6 +154,8 @@ test("after the kill of a real leader, no acknowledged request is shown as unans
       assert.deepEqual([kill.label, page.replicas[kill.replicas[0]], others], ["killed", leader.name, []]);
       const from = kill.from + page.header.zero_ns;
       assert.ok(kill.earliest <= kill.from && before <= from && from <= answered, `seed ${seed}`);
+      const { range } = faultBookmarks(page).find(({ row }) => row === kill.row)!;
+      assert.ok(range[0] < kill.earliest && kill.from < range[1], `seed ${seed}: its view has the whole range`);
     }
   }
 });

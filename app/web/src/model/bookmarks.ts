@@ -1,4 +1,4 @@
-// Navigation targets: elections, faults and unanswered requests.
+// Navigation targets: elections, faults, and requests that have not succeeded.
 
 import type { Fault } from "./faults";
 import { Outcome, type Operation } from "./operations";
@@ -43,6 +43,12 @@ function around(trace: Trace, time: number, span: number): Range {
   return trace.isForeign ? withNeighbours(trace, [time, time], 20, 16) : centred(time, span);
 }
 
+/** Like `around`, but it shows a whole period, which may be far longer than the usual span. */
+function covering(trace: Trace, from: number, to: number): Range {
+  const span = Math.max(faultSpan(trace), (to - from) / 5);
+  return [around(trace, from, span)[0], around(trace, to, span)[1]];
+}
+
 /** One bookmark per elected leader, and one per candidate in a term without a leader. */
 export function elections(trace: Trace): Election[] {
   const all: Election[] = [];
@@ -73,12 +79,20 @@ export function faultLabel(trace: Trace, fault: Fault): string {
 }
 
 export function faults(trace: Trace): Bookmark[] {
-  return trace.faults.map((s) => ({ time: s.from, row: s.row, label: faultLabel(trace, s), range: around(trace, s.from, faultSpan(trace)) }));
+  return trace.faults.map((s) => ({ time: s.from, row: s.row, label: faultLabel(trace, s), range: covering(trace, Math.min(s.earliest, s.from), s.from) }));
+}
+
+function requestBookmark(trace: Trace, op: Operation): Bookmark {
+  const range = covering(trace, op.call, op.done === Infinity ? op.call : op.done);
+  return { time: op.call, row: trace.operations.firstRowOf(op), label: `${op.kind} ${op.mids.at(-1)} from ${op.client}`, request: op, range };
 }
 
 /** The requests that are known to have got no reply. */
 export function unanswered(trace: Trace): Bookmark[] {
-  return trace.operations.all
-    .filter((op) => op.outcome === Outcome.unanswered && !op.isReplyUntraced)
-    .map((op) => ({ time: op.call, row: op.attempts[0]?.row ?? -1, label: `${op.kind} ${op.mids.at(-1)} from ${op.client}`, request: op, range: around(trace, op.call, faultSpan(trace)) }));
+  return trace.operations.all.filter((op) => op.outcome === Outcome.unanswered && !op.isReplyUntraced).map((op) => requestBookmark(trace, op));
+}
+
+/** The requests whose last reply is an error, such as a node's timeout. */
+export function failed(trace: Trace): Bookmark[] {
+  return trace.operations.all.filter((op) => op.outcome === Outcome.failed).map((op) => requestBookmark(trace, op));
 }

@@ -173,6 +173,14 @@ export class Operations {
     return this.byRow.get(row) ?? (kind === Kind.network && (isClient(from) || isClient(to)) ? this.byMid.get(mid) : undefined);
   }
 
+  /** The row that stands for an operation. If no replica has taken it, that is its first message on the network. */
+  firstRowOf(op: Operation): number {
+    if (op.attempts.length > 0) return op.attempts[0].row;
+    const before = Math.max(0, this.trace.rowAt(op.call));
+    for (let row = before; row < this.trace.count; ++row) if (this.findByRow(row) === op) return row;
+    return before;
+  }
+
   findByMid(mid: string): Operation | undefined {
     return this.byMid.get(mid);
   }

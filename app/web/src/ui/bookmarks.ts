@@ -1,4 +1,4 @@
-// Controls for jumping to elections, faults and unanswered requests.
+// Controls for jumping to elections, faults, and requests that have not succeeded.
 
 import type { Bookmark } from "../model/bookmarks";
 import { formatTime } from "../format";

@@ -10,20 +10,26 @@ const maxListed = 12;
 /** Shown before the result. */
 const outcomeLabels: Record<Outcome, string> = { [Outcome.unanswered]: "no reply", [Outcome.ok]: "", [Outcome.failed]: "failed" };
 
+const redirectsOf = (op: Operation) => op.attempts.filter((a) => a.step === Step.redirected).length;
+
+function outcomeLabel(op: Operation): string {
+  if (op.isReplyUntraced) return "not in the trace, which is incomplete";
+  return op.outcome === Outcome.unanswered && redirectsOf(op) >= op.sendCount ? "only a redirect, which the client has not followed" : outcomeLabels[op.outcome];
+}
+
 export function describeRequest(trace: Trace, op: Operation | undefined): HTMLElement[] {
   if (!op) return [];
   const fields: [string, string][] = [["command", `${op.kind} ${op.key}`], ["client", op.client]];
   if (op.value) fields.push(["value", op.value]);
   if (op.expected) fields.push(["expected", op.expected]);
-  fields.push(["reply", [op.isReplyUntraced ? "not in the trace, which is incomplete" : outcomeLabels[op.outcome], op.result].filter(Boolean).join(": ") || "ok, no value"]);
+  fields.push(["reply", [outcomeLabel(op), op.result].filter(Boolean).join(": ") || "ok, no value"]);
   const mids = op.mids.length > 3 ? [op.mids[0], "…", op.mids.at(-1)] : op.mids;
   fields.push([mids.length > 1 ? "MIDs" : "MID", mids.join(", ")]);
   if (op.outcome !== Outcome.unanswered) fields.push(["latency", formatDuration(latencyOf(op))]);
   if (op.longestDelay.text) fields.push(["longest part", `${formatDuration(op.longestDelay.time)}: ${op.longestDelay.text}`]);
   if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
-  const redirects = op.attempts.filter((a) => a.step === Step.redirected).length;
   if (trace.isForeign && op.mids.length >= minLoop) fields.push(["attempts", `${op.sendCount}; only the first and the last two are drawn`]);
-  else if (op.sendCount > 1) fields.push(["attempts", `${op.sendCount}, ${redirects} redirected`]);
+  else if (op.sendCount > 1) fields.push(["attempts", `${op.sendCount}, ${redirectsOf(op)} redirected`]);
   const title = op.highlight === 2 ? `Operation: ${trace.isForeign ? "wrong reply" : "not linearizable"}` : op.highlight === 1 ? "Operation: part of the counterexample" : "Operation";
   return [element("h3", op.highlight > 0 ? "error" : "", title), definitionList(fields)];
 }
