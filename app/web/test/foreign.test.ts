@@ -203,6 +203,19 @@ test("the page of a stall opens on the first request after the last success", ()
   });
 });
 
+test("many clients that wait together leave room for the replicas, and keep their arrows", () => {
+  const run = new ForeignRun();
+  for (let at = 100; at <= 1000; at += 100) run.heartbeat(at, "0000", 1);
+  for (let n = 10; n < 40; ++n) {
+    run.send(400 + n, `C0${n}`, "0000", { type: "put", MID: `M${n}`, key: "a", value: `V${n}` });
+    run.send(500 + n, "0000", `C0${n}`, { type: "ok", MID: `M${n}`, leader: "0000" });
+  }
+  return inspect({ url: viewUrl(run.report("crowd", 1100).url, 0.52, 0.005) }, async (page) => {
+    assert.ok(await isInSight(page, "#lanes"));
+    assert.ok((await labelsOf(page)).includes("ok"));
+  });
+});
+
 test("the simulator leaves such a page for a node that reads stale values", () => {
   const url = pageOfFailure("test/app/replicas/maelstrom_node.py", "chaos --replica ./stale_node --transport maelstrom --seed 1 --max-failures 1 --jobs 1");
   return inspect({ url }, async (page) => {

@@ -6,7 +6,8 @@ interface Timed {
   done: number;
 }
 
-export const maxRows = 24;
+/** This many leave room for five replicas on a laptop. */
+export const maxRows = 9;
 
 /** Groups operations by row label. Up to `maxRows` clients get one row each. Beyond that, clients share rows,
  * without overlapping in time if possible.

@@ -95,6 +95,8 @@ export class Operations {
   readonly completed: Operation[];
   readonly replyTimes: Float64Array;
   readonly clientRows = new Map<string, ClientHistory>();
+  /** The name of each client's row, which it may share with others. */
+  readonly rowNames = new Map<string, string>();
 
   /** The operation with the wrong reply, if any. */
   readonly culprit: Operation | undefined;
@@ -156,7 +158,10 @@ export class Operations {
     this.callTimes = Float64Array.from(this.all, (op) => op.call);
     this.completed = this.all.filter((op) => op.done !== Infinity).sort((a, b) => a.done - b.done);
     this.replyTimes = Float64Array.from(this.completed, (op) => op.done);
-    for (const [name, list] of clientRows(this.all)) this.clientRows.set(name, this.historyOf(list));
+    for (const [name, list] of clientRows(this.all)) {
+      this.clientRows.set(name, this.historyOf(list));
+      for (const op of list) this.rowNames.set(op.client, name);
+    }
   }
 
   private historyOf(list: Operation[]): ClientHistory {

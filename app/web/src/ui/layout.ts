@@ -84,7 +84,7 @@ export const outputY = (lane: Lane) => lane.bottom - lane.output / 2;
 export function endpointY(layout: Layout, trace: Trace, name: string): number {
   const replica = trace.replicas.indexOf(name);
   if (replica >= 0) return actorY(layout.lanes[replica], 0);
-  const client = layout.clients.indexOf(name);
+  const client = layout.clients.indexOf(trace.operations.rowNames.get(name) ?? name);
   return client >= 0 ? layout.clientsTop + (client + 0.5) * sizes.client : -1;
 }
 
