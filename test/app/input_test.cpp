@@ -165,4 +165,10 @@ TEST_CASE("input: a syntax error says what this kind of file must contain") {
                    "counters, sets, queues and locks are not"));
 }
 
+TEST_CASE("output: the hash of a run has a line of its own") {
+  const auto result =
+      run_printed(temp_directory(), "troupe-sim --seed 1 simple-1 | grep -Ecx 'history [0-9a-f]{16}'");
+  CHECK(result.out == "1\n");
+}
+
 } // namespace troupe::test::input_test

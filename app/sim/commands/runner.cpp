@@ -188,7 +188,7 @@ void print_summary(const run_results& outcome, const options& opts) {
       app::print("troupe-replica sends batches, and only to a minimal quorum. To send to all followers, use "
                  "--replication all, or TROUPE_REPLICATION=all\n");
     if (std::ranges::any_of(results, [](const run_result& run) { return run.hash.has_value(); }))
-      app::print("{}(latencies, and so their tiers, are modelled{})\n", format_hash(results),
+      app::print("{}(latencies, and so their tiers, are modelled{})\n", app::lines{format_hash(results)},
                  opts.mode == run_mode::virtual_processes
                      ? ": virtual time hides slow code, so use --real for those"
                      : "");
