@@ -1,5 +1,6 @@
 // troupe-trace diff: finds where two traces with the same seed diverge.
 
+#include "app/command_line.hpp"
 #include "app/output_file.hpp"
 #include "app/print.hpp"
 #include "app/trace/command.hpp"
@@ -66,8 +67,11 @@ std::string describe_run(const trace::recording& header) {
 
 exit_status diff(const diff_options& options) {
   app::protect_inputs({options.path_a, options.path_b});
+  app::set_current_input(options.path_a);
   const auto text_a = disk::read_file(options.path_a, app::trace_text);
+  app::set_current_input(options.path_b);
   const auto text_b = disk::read_file(options.path_b, app::trace_text);
+  app::set_current_input("");
   const auto lines_a = lines_of(text_a);
   const auto lines_b = lines_of(text_b);
   const auto header_a = header_of(lines_a, options.path_a);

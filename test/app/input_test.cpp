@@ -146,6 +146,12 @@ TEST_CASE("input: a lack of memory names the history" * doctest::skip(is_sanitiz
         "troupe-check: -: out of memory\n");
 }
 
+TEST_CASE("input: a lack of memory names the trace of a diff" * doctest::skip(is_sanitized)) {
+  for (const std::string files : {"- /dev/null", "/dev/null -"})
+    CHECK(run_printed(temp_directory(), "ulimit -v 200000; yes 2>&- | troupe-trace diff " + files).err ==
+          "troupe-trace: -: out of memory\n");
+}
+
 TEST_CASE("input: a syntax error says what this kind of file must contain") {
   const auto error_for = [](const std::string& command, const std::string& text) {
     return run_with({"", command, ""}, text).err;
