@@ -1,6 +1,7 @@
 #include "actors/net/tls.hpp"
 
 #include "actors/net/authorities.hpp"
+#include "actors/net/pem_size.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -31,6 +32,11 @@ bool is_wrong_format(const boost::system::error_code& error) {
          (library == ERR_LIB_X509 && reason == X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
 }
 
+bool has_bad_end_line(const boost::system::error_code& error) {
+  const auto code = static_cast<unsigned>(error.value());
+  return ERR_GET_LIB(code) == ERR_LIB_PEM && ERR_GET_REASON(code) == PEM_R_BAD_END_LINE;
+}
+
 /// Lets a chain end at any CA of the file, and not only at a root. cert-manager's `ca.crt` can be an
 /// intermediate. As a flag of the store, this would also shorten the chain that OpenSSL sends.
 void trust_intermediates(X509_VERIFY_PARAM* parameters) {
@@ -55,6 +61,7 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
     return -1;
   });
   const auto load = [](const std::string& path, std::string_view contents, auto&& loader) {
+    check_pem_size<tls_error>(path);
     try {
       loader();
     } catch (const boost::system::system_error& error) {
@@ -64,6 +71,9 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
         throw tls_error(fmt::format("{}: expected {} in PEM format, which is text with a -----BEGIN line. "
                                     "Convert DER or PKCS #12 with openssl",
                                     path, contents));
+      if (has_bad_end_line(error.code()))
+        throw tls_error(path + ": a -----END line is missing or damaged. The file may be cut off, or joined "
+                               "from files without a last newline");
       throw tls_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
     }
   };

@@ -1,5 +1,7 @@
 #include "actors/net/watched_files.hpp"
 
+#include "actors/net/pem_size.hpp"
+
 #include <fmt/format.h>
 #include <openssl/err.h>
 
@@ -12,13 +14,15 @@ namespace troupe::net {
 
 namespace {
 
-/// Appends the contents of a file. Returns why it has none, or else an empty string.
+/// Appends the contents of a file. Returns why it has none, or else an empty string. Stops past the largest
+/// limit of a watched file, which its loader then reports.
 std::string read_into(std::string& contents, const std::string& path) {
   if (watched_files::is_stream(path))
     return "not a regular file";
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
   const auto size_before = contents.size();
-  for (char chunk[4'096]; file && std::feof(file.get()) == 0 && std::ferror(file.get()) == 0;)
+  for (char chunk[4'096]; file && std::feof(file.get()) == 0 && std::ferror(file.get()) == 0 &&
+                          contents.size() - size_before <= max_pem_bytes;)
     contents.append(chunk, std::fread(chunk, 1, sizeof chunk, file.get()));
   if (!file || std::ferror(file.get()) != 0)
     return std::generic_category().message(errno);

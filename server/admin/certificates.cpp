@@ -1,4 +1,5 @@
 #include "actors/disk/durable_paths.hpp"
+#include "actors/net/pem_size.hpp"
 #include "actors/net/tls_files.hpp"
 #include "app/print.hpp"
 #include "server/admin/subcommands.hpp"
@@ -38,6 +39,7 @@ T require(T result, std::string_view action) {
 }
 
 bio_ptr open(const std::string& path) {
+  net::check_pem_size<app::usage_error>(path);
   bio_ptr file(BIO_new_file(path.c_str(), "r"));
   if (!file)
     throw app::usage_error(fmt::format("cannot open {}: {}", path, std::strerror(errno)));
@@ -139,6 +141,7 @@ std::string unique_ca_name() {
 
 /// Renewal replaces a certificate and its key. This program could not make those of another CA again.
 void refuse_foreign_certificate(const std::string& path, const certified_key& ca) {
+  net::check_pem_size<app::usage_error>(path);
   const bio_ptr file(BIO_new_file(path.c_str(), "r"));
   const certificate_ptr existing(file ? PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr) : nullptr);
   const bool is_foreign = existing && X509_verify(existing.get(), ca.key.get()) != 1;

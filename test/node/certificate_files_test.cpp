@@ -88,4 +88,21 @@ TEST_CASE_FIXTURE(issued_files, "certificates: the error for another format says
   check_refusal("a.key: key values mismatch");
 }
 
+TEST_CASE_FIXTURE(issued_files, "certificates: a huge file is refused, at the start and in a renewal") {
+  const std::string problem = ": exceeds 16 MiB, the limit for a PEM file";
+  for (const std::string file : {"a.pem", "a.key", "ca.pem"}) {
+    shell(fmt::format("cp {0} saved; truncate -s 100G {0}", file)); // sparse
+    check_refusal(file + problem);
+    shell("cp saved " + file);
+  }
+  start_all();
+  shell("truncate -s 100G a.pem");
+  await_problem(0, "a.pem" + problem);
+}
+
+TEST_CASE_FIXTURE(issued_files, "certificates: the error for files joined without a newline says so") {
+  shell("head -c -1 ca.pem | cat - ca.pem >joined; mv joined ca.pem");
+  check_refusal("ca.pem: a -----END line is missing or damaged");
+}
+
 } // namespace troupe::test::certificate_files_test
