@@ -15,6 +15,14 @@ namespace {
 
 constexpr std::size_t file_chunk_bytes = 256 << 10;
 
+/// Any other file than an RDB file is refused for its beginning. Its rest could fill the disk.
+bool is_worth_copying(const spool_file& so_far) {
+  if (so_far.size() < file_chunk_bytes || so_far.size() >= 2 * file_chunk_bytes) // too early, or checked
+    return true;
+  const auto beginning = so_far.read(0);
+  return beginning.starts_with("REDIS") || beginning.starts_with("VALKEY");
+}
+
 } // namespace
 
 spool_file::spool_file()
@@ -40,6 +48,8 @@ spool_file spool_file::open(const std::string& path) {
     if (bytes < 0)
       file.fail();
     copy.append({buffer.data(), static_cast<std::size_t>(bytes)});
+    if (!is_worth_copying(copy))
+      break;
   }
   return copy;
 }

@@ -21,6 +21,11 @@ TEST_CASE("import: copies all types, TTLs, databases and functions from any kind
   CHECK(fixture.call("TTL expiring").starts_with(":2000000"));
 }
 
+TEST_CASE("import: an endless stream that is no RDB file does not fill the disk") {
+  check_import(run_admin_command("compare /dev/zero /dev/zero", "ulimit -f 10000;"), 2,
+               "this is not an RDB file");
+}
+
 TEST_CASE("import: the data leaves Troupe for Redis or Valkey as it came") {
   if (!has_redis())
     return;
