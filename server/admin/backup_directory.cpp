@@ -19,6 +19,25 @@ recovery::progress_hooks report_to(progress& lines) {
       }};
 }
 
+/// Writing a log needs more than a mounted bucket offers, which can only write a file once, from start to
+/// end. The later errors would not tell why.
+void check_can_hold_log(disk::file_system& files, const std::string& directory) {
+  const std::string probe = "probe";
+  try {
+    files.create(probe, 1);
+    files.write(probe, 0, "a");
+    files.write(probe, 0, "b");
+  } catch (const disk::disk_full&) {
+    throw;
+  } catch (const disk::disk_error& error) {
+    throw disk::disk_error(
+        fmt::format("{}: cannot resize and overwrite a file there ({}). Mount rclone with --vfs-cache-mode "
+                    "writes, or write to a local disk and copy the result",
+                    directory, error.what()));
+  }
+  files.remove(probe);
+}
+
 enum class copy_purpose : unsigned char { backup, restore };
 
 backup_manifest publish_copy(const cluster::backup_header& header, snapshot_writer& data,
@@ -28,6 +47,7 @@ backup_manifest publish_copy(const cluster::backup_header& header, snapshot_writ
   backup_manifest manifest;
   disk::publish_data_directory(directory, [&](const std::string& staging_dir) {
     disk::output_directory files(staging_dir, disk::posix_file_system::access::exclusive);
+    check_can_hold_log(files, directory);
     progress lines;
     manifest = recovery::write_backup(files, header, data, report_to(lines));
     if (purpose == copy_purpose::restore)

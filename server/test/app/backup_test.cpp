@@ -3,6 +3,7 @@
 #include "server/test/app/process_cluster.hpp"
 #include "server/test/app/process_shards.hpp"
 #include "server/test/app/server_support.hpp"
+#include "test/support/skip.hpp"
 
 #include <fstream>
 #include <future>
@@ -126,6 +127,21 @@ TEST_CASE("backup: a server leaves a backup untouched, and names restore") {
                 "is inside");
   CHECK(list_files() == before);
   require_success(run("verify", backup));
+}
+
+TEST_CASE("backup: a mount of rclone without a cache is refused with the cause") {
+  server_process node;
+  const temp_directory remote, mount;
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+  if (run_shell_command(fmt::format("rclone --config /dev/null mount --daemon {} {} >/dev/null",
+                                    remote.path(), mount.path()))
+          .status != 0)
+    return skip_test("rclone cannot mount a directory");
+  const auto result = run("backup", join_address(node), mount / "backup");
+  CHECK(run_shell_command("fusermount -uz " + mount.path()).status == 0);
+  check_failure(result, 2, "--vfs-cache-mode writes");
+  CHECK(!std::filesystem::exists(remote / "backup"));
 }
 
 TEST_CASE("backup: no command writes into a data directory or a backup, or deletes its source") {
