@@ -1,6 +1,7 @@
 #include "server/admin/backup_directory.hpp"
 
 #include "actors/disk/durable_paths.hpp"
+#include "actors/disk/metadata_file.hpp"
 #include "app/command_line.hpp"
 #include "server/admin/entry_summary.hpp"
 #include "server/admin/import/progress.hpp"
@@ -36,6 +37,16 @@ void check_can_hold_log(disk::file_system& files, const std::string& directory) 
                     directory, error.what()));
   }
   files.remove(probe);
+}
+
+/// These files hold a few fields, and are read whole.
+void check_metadata_sizes(const disk::file_system& files) {
+  for (const std::string_view name : {backup_manifest::type_name, disk::shutdown_marker::type_name,
+                                      std::string_view(disk::identity_name)}) {
+    const auto path = files.path_of(std::string(name));
+    if (std::error_code error; std::filesystem::file_size(path, error) > 1U << 20U && !error)
+      throw disk::disk_error(path + ": is damaged: it exceeds 1 MiB");
+  }
 }
 
 enum class copy_purpose : unsigned char { backup, restore };
@@ -86,6 +97,7 @@ backup_manifest restore_backup(const verified_backup& source, std::string direct
 
 verified_backup verify_backup(const std::string& directory) {
   disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
+  check_metadata_sizes(files);
   progress lines;
   return recovery::verify_backup(files, report_to(lines));
 }

@@ -144,6 +144,19 @@ TEST_CASE("backup: a mount of rclone without a cache is refused with the cause")
   CHECK(!std::filesystem::exists(remote / "backup"));
 }
 
+TEST_CASE("backup: a huge manifest is damaged, and is not read") {
+  server_process node;
+  const temp_directory home;
+  node.start();
+  REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+  for (const std::string name : {"backup", "identity", "clean-shutdown"}) {
+    const auto backup = home / name, file = fmt::format("{}/{}", backup, name);
+    require_success(run("backup", join_address(node), backup));
+    std::filesystem::resize_file(file, std::uint64_t{1} << 30U); // sparse
+    check_failure(run("verify", backup), 1, file + ": is damaged: it exceeds 1 MiB");
+  }
+}
+
 TEST_CASE("backup: no command writes into a data directory or a backup, or deletes its source") {
   server_process node;
   const temp_directory home;
