@@ -283,6 +283,9 @@ std::string describe_outcome(const trace::timeline& timeline, const trace::reque
 /// Shows where an unanswered request was last seen.
 void print_last_seen(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
                      const trace::request* asked) {
+  if (asked && asked->has_timed_failure())
+    app::print("{} was sent at {}, and failed after {}\n", asked->decisive().mid,
+               format_seconds(asked->began_at() - timeline.start_time()), format_duration(asked->latency()));
   const auto* last = related.back();
   app::print("{}; last event:\n  {}\n", describe_outcome(timeline, asked),
              app::lines{format_step(timeline, *last, last->begin)});

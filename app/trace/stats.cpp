@@ -54,6 +54,10 @@ struct latency_stats {
   /// The request that has taken longest.
   std::string slowest_client, slowest_mid;
   std::optional<trace::delay> slowest_cause;
+  std::size_t failures = 0;
+  /// The failed request that has taken longest.
+  std::string failed_mid;
+  std::int64_t failed_ns = -1;
 };
 
 struct trace_stats {
@@ -169,6 +173,13 @@ latency_stats measure_latencies(const trace::timeline& timeline) {
   for (std::size_t i = 0; i < all.size(); ++i) {
     if (is_counted(all[i]))
       latency.total.samples.push_back(all[i].latency());
+    if (all[i].has_timed_failure() && !all[i].is_internal) {
+      ++latency.failures;
+      if (all[i].latency() > latency.failed_ns) {
+        latency.failed_mid = all[i].decisive().mid;
+        latency.failed_ns = all[i].latency();
+      }
+    }
     for (const auto& [stage, ns] : spent[i])
       latency.stages[std::string(stage)].samples.push_back(ns);
   }
@@ -259,6 +270,9 @@ void print_latencies(const latency_stats& latency) {
 void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
   if (!stats.latency.total.samples.empty())
     print_latencies(stats.latency);
+  if (const auto& latency = stats.latency; latency.failures > 0)
+    app::print("failed requests: {}; the slowest of them was {}, with {}\n", latency.failures,
+               latency.failed_mid, format_duration(latency.failed_ns));
   app::print("elections: {}\n", stats.elections);
   for (const auto& period : stats.leader_periods) {
     const auto id = parse_replica_id(period.leader);
@@ -324,6 +338,7 @@ void print_json(trace_stats& stats) {
       out.key("slowest");
       out.object([&] { write_slowest(out, stats.latency); });
     }
+    out.member("failed", stats.latency.failures);
     out.member("elections", stats.elections);
     out.member("leaders", stats.leader_periods, [&](const leader_period& period) {
       out.member("leader", period.leader);

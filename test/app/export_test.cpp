@@ -148,6 +148,18 @@ TEST_CASE("export: a truncated trace is exported for Perfetto up to the last com
   CHECK(result.out.size() > 1000);
 }
 
+TEST_CASE("tools: stats and explain say how long a request took to fail") {
+  const temp_directory dir;
+  dir.write("a.jsonl", R"({"event":"header","format":4,"mode":"real","replica":"0000"}
+{"event":"message","id":1,"replica":"0000","from":"x","to":"router","type":"submitted","content":{"list":[{"id":{"client":"0000","MID":"m"},"command":["X"]}]},"sent":0,"begin":0,"end":1}
+{"event":"message","id":2,"replica":"0000","from":"router","to":"caller","type":"send_reply","content":{"reply":{"type":"client_fail","id":{"client":"0000","MID":"m"},"reason":"timed out"}},"sent":10000000000,"begin":10000000000,"end":10000000000}
+)");
+  const auto stats = run_process(dir, {TROUPE_TRACE, "stats", "a.jsonl"}).out;
+  CHECK_MESSAGE(stats.find("failed requests: 1; the slowest of them was m, with 10") != stats.npos, stats);
+  const auto explained = run_process(dir, {TROUPE_TRACE, "explain", "m", "a.jsonl"}).out;
+  CHECK_MESSAGE(explained.find("and failed after 10") != explained.npos, explained);
+}
+
 TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
   const temp_directory dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);

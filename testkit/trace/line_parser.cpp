@@ -224,6 +224,8 @@ class record_parser {
     record.event = intern(found.text("event"));
     if (record.event.empty())
       throw read_error("event is missing");
+    if (record.event == "header")
+      throw read_error("begins another trace: name each file by itself, instead of joining them");
     record.id = found.number("id");
     record.cause = found.number("cause");
     record.lamport = found.number("lamport");

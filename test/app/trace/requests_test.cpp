@@ -163,4 +163,15 @@ TEST_CASE("requests: a node's reply counts although its thread has recorded it b
   CHECK(requests.slowest()->latency() == 7);
 }
 
+TEST_CASE("requests: an idle actor that runs late is named") {
+  const trace::timeline run({trace::read(R"({"event":"header","format":4,"mode":"real","replica":"0000"}
+{"event":"message","id":1,"replica":"0000","from":"x","to":"router","type":"submitted","content":{"list":[{"id":{"client":"0000","MID":"m"},"command":["X"]}]},"sent":1,"begin":9000000,"end":9000001}
+{"event":"message","id":2,"cause":1,"replica":"0000","from":"router","to":"caller","type":"send_reply","content":{"reply":{"type":"client_ok","id":{"client":"0000","MID":"m"}}},"sent":9000001,"begin":9000001,"end":9000001}
+)")});
+  const trace::request_list requests(run);
+  REQUIRE(requests.slowest());
+  CHECK(delays_of(trace::delay_finder(run), *requests.slowest()).at(0).text ==
+        "the router actor of 0000 was idle, but did not run");
+}
+
 } // namespace troupe::test::requests_test

@@ -83,7 +83,7 @@ TEST_CASE("delays: the trace has the reply with which a node gives a request up"
   const trace::request_list all(run);
   for (const auto& mid : mids) {
     const auto* const request = all.find("", mid);
-    REQUIRE((request && request->outcome() == trace::answer::failed));
+    REQUIRE((request && request->has_timed_failure()));
     CHECK(std::abs(request->latency() - duration(10s).count()) < 1'000'000);
     CHECK(request->decisive().text.starts_with("timed out: "));
     CHECK(request->decisive().text.ends_with("may still take effect") == (mid == mids.front()));

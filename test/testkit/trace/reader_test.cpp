@@ -120,6 +120,10 @@ TEST_CASE("reader: blank lines count only in the number of a corrupt line") {
   CHECK(file.parse_error.starts_with("line 6 is not JSON"));
 }
 
+TEST_CASE("reader: joined traces are named as such") {
+  CHECK(trace::read(header_line() + header_line()).parse_error.starts_with("line 2 begins another trace"));
+}
+
 TEST_CASE("reader: stops at a corrupt line and reports its number") {
   for (const std::string bad :
        {"{\"event\":\"message\"}", "[]", "nonsense", "{\"id\":3}", "{\"event\":\"x\",\"at\":\"y\"}",

@@ -27,6 +27,7 @@ struct reason {
 constexpr reason unexplained{"unexplained", "unexplained: the trace does not show what it has waited for"};
 constexpr reason later_request{"next_request",
                                "it went on only with the messages that a later request caused"};
+constexpr std::string_view late_wake_up = "the {} actor of {} was idle, but did not run";
 constexpr std::string_view behind_requests = "{2}, in the state machine of {0}";
 
 /// What a state machine does in this handler, if the trace shows that; otherwise empty.
@@ -207,8 +208,8 @@ class walk {
       if (replica)
         for (const auto pause : replica->pauses)
           consider(pause, {"paused", "{} was paused, or got no CPU", replica->name});
-    const bool is_idle =
-        why.stage == "timer" || why.stage == "retry" || why == later_request || why == unexplained;
+    const bool is_idle = why.stage == "timer" || why.stage == "retry" || why == later_request ||
+                         why == unexplained || why.pattern == late_wake_up;
     if (waiter_ && (is_idle || why.stage == "election"))
       for (const auto isolation : waiter_->isolations)
         consider(isolation, {"partition", "a partition had cut {} off from a majority", waiter_->name});
@@ -253,7 +254,8 @@ class walk {
     if (std::ranges::count(record.decisions, raft::act::becomes_leader, &raft::decision::what) > 0)
       return charge_election(*std::ranges::find(known_.elections(), &record, &election::won), since_);
     if (record.kind == event_kind::message)
-      charge_other_work(record, record.sent, unexplained);
+      charge_other_work(record, record.sent,
+                        {"wake_up", late_wake_up, record.to, known_.name_of(record.replica)});
     if (!cause)
       return charge_gap(since_, is_request(record) ? later_request : unexplained);
     charge_passage(record, *cause);

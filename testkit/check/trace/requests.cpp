@@ -101,6 +101,10 @@ bool request::has_latency() const {
   return outcome() == answer::ok && (attempts.front().sending || attempts.front().receipt);
 }
 
+bool request::has_timed_failure() const {
+  return outcome() == answer::failed && (attempts.front().sending || attempts.front().receipt);
+}
+
 std::vector<std::string> request::mids() const {
   std::vector<std::string> all;
   for (const auto& made : attempts)

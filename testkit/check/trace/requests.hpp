@@ -73,6 +73,8 @@ struct request {
   trace::answer outcome() const { return decisive().arrival ? decisive().answer : trace::answer::none; }
   /// Whether it has succeeded, and the trace shows when it was sent.
   bool has_latency() const;
+  /// The same for a request that has failed.
+  bool has_timed_failure() const;
   std::int64_t began_at() const { return attempts.front().began_at(); }
   /// Precondition of these two: it has an `outcome`.
   std::int64_t ended_at() const { return std::max(decisive().ended_at(), began_at()); }
