@@ -81,8 +81,12 @@ std::string input_file::read_line() {
   std::string line;
   std::clearerr(file);
   for (int byte = 0; byte != '\n' && line.size() <= max_bytes && (byte = getc_unlocked(file)) != EOF;) {
-    if (byte == '\r' && is_first)
-      has_cr_lines_ = std::ungetc(std::getc(file), file) != '\n';
+    if (byte == '\r' && is_first) {
+      const int next = std::getc(file);
+      has_cr_lines_ = next != '\n';
+      if (next != EOF)
+        std::ungetc(next, file);
+    }
     if (byte == '\r' && has_cr_lines_)
       byte = '\n';
     line += static_cast<char>(byte);

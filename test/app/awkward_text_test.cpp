@@ -5,6 +5,7 @@
 #include "protocol/quote_syntax.hpp"
 #include "test/app/sim_support.hpp"
 
+#include <algorithm>
 #include <doctest/doctest.h>
 #include <random>
 #include <regex>
