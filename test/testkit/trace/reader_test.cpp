@@ -365,7 +365,7 @@ TEST_CASE("timeline: without common messages, dates align the clocks, also for t
 }
 
 TEST_CASE("timeline: finds a retry in the files of replicas, unless another request fits too") {
-  const auto redirected = client_records().request(0, "A").reply(1, "A");
+  auto redirected = client_records().request(0, "A").reply(1, "A");
   const auto then = [&] { return redirected; };
   CHECK(then().request(2, "B").retries() == "AB");
   CHECK(then().request(2, "B").reply(3, "B", "client_fail").request(4, "C").retries() == "AB BC");
