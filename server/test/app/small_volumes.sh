@@ -58,6 +58,8 @@ delete() {
     fail "a deletion has failed"
 }
 accepts_writes() { for name; do replies OK "$name" set probe "$name" || return; done; }
+# A node that lags may skip to a snapshot, which is smaller than the log. Deletions still make its log grow.
+flood_fills() { has_info "$1" disk_available 0 || { flood ZREM 50 >/dev/null && false; }; }
 is_not_stalled() { ! has_info "$1" disk_available 0; }
 await_writes() { await accepts_writes a b c && for name in a b c; do await is_not_stalled $name; done; }
 
@@ -82,12 +84,13 @@ find "$work_dir/a" "$work_dir/b" "$work_dir/c" -mindepth 1 -delete
 resize c 60m
 start
 fill
-await has_info c disk_available 0
+await flood_fills c
 expect_ok a flushall
 await_writes
 
 echo "The advice for a node that stays full works."
 fill
+await flood_fills c
 await has_lines 1 'c has a full disk: .* delete data, .* restart it with an empty directory' a info raft
 delete 90
 await accepts_writes a b
