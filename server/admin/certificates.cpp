@@ -2,6 +2,7 @@
 #include "actors/net/pem_size.hpp"
 #include "actors/net/tls_files.hpp"
 #include "app/print.hpp"
+#include "protocol/cluster/bootstrapper.hpp"
 #include "server/admin/subcommands.hpp"
 
 #include <fmt/format.h>
@@ -159,8 +160,9 @@ int make_certificates(const certificates_arguments& arguments) {
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
   const auto ca = is_new ? issue_certificate(unique_ca_name(), nullptr) : read(files);
   for (const auto& name : arguments.names) {
-    if (name == "ca" || name.find_first_of("/,") != name.npos)
-      throw app::usage_error(fmt::format("invalid node name: {}", name));
+    if (name == "ca" || name.find_first_of("/,") != name.npos || !cluster::is_valid_member_name(name))
+      throw app::usage_error(fmt::format(
+          "invalid node name: {}. A name is not ca, and is ASCII without spaces, slashes and commas", name));
     refuse_foreign_certificate(net::certificate_files(arguments.directory, name).certificate, ca);
   }
   if (is_new)

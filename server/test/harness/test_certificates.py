@@ -142,3 +142,12 @@ def test_a_client_without_a_required_certificate_is_logged_once(cluster, client_
         line = rf"TLS handshake with 127\.0\.0\.1:\d+ on port {port} failed: the client has sent no certificate"
         await_log(node, line)
         assert len(re.findall(line, node.output())) == 1
+
+
+@pytest.mark.parametrize("name", ["", "ca", "a b", "a/b", "a,b", "a\nb", "a\x1b[2Jb", "caf\u00e9"])
+def test_no_certificate_is_issued_for_a_name_that_no_member_can_have(cluster, name):
+    directory = cluster.directory / "certificates"
+    result = cluster.admin("certificates", directory, "a1", name, check=False)
+    assert result.returncode == 2 and "invalid node name" in result.stdout
+    assert result.stdout.rstrip("\n").isprintable()
+    assert not list(directory.iterdir())
