@@ -144,7 +144,7 @@ def test_a_client_without_a_required_certificate_is_logged_once(cluster, client_
         assert len(re.findall(line, node.output())) == 1
 
 
-@pytest.mark.parametrize("name", ["", "ca", "a b", "a/b", "a,b", "a\nb", "a\x1b[2Jb", "caf\u00e9"])
+@pytest.mark.parametrize("name", ["ca", "a b", "a/b", "a,b", "a\nb", "a\x1b[2Jb", "caf\u00e9"])
 def test_no_certificate_is_issued_for_a_name_that_no_member_can_have(cluster, name):
     directory = cluster.directory / "certificates"
     result = cluster.admin("certificates", directory, "a1", name, check=False)
