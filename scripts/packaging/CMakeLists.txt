@@ -33,6 +33,7 @@ string(REPLACE - ~ CPACK_PACKAGE_VERSION ${troupe_version}) # for Debian, 0.8.0~
 set(CPACK_PACKAGE_CONTACT "The Troupe authors <troupe@localhost>")
 set(CPACK_RESOURCE_FILE_LICENSE ${PROJECT_SOURCE_DIR}/LICENSE)
 set(CPACK_STRIP_FILES ON)
+set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_SOURCE_DIR}/bundle_runtime.cmake)
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_COMPONENTS_ALL troupe troupe-dev)
@@ -52,7 +53,8 @@ foreach(file postinst prerm postrm conffiles)
   list(APPEND CPACK_DEBIAN_TROUPE_PACKAGE_CONTROL_EXTRA ${deploy}/debian/${file})
 endforeach()
 
-set(CPACK_COMPONENT_TROUPE-DEV_DESCRIPTION "Libraries and headers for running in-process clusters on virtual time.")
+set(CPACK_COMPONENT_TROUPE-DEV_DESCRIPTION "Libraries and headers for running in-process clusters on virtual time.
+They need GCC 16 and CMake 4.4.")
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_NAME troupe-dev)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_DEPENDS
