@@ -8,11 +8,11 @@ jobs:
   check:
     uses: ./.github/workflows/run.yml
     with: {command: .ci/run}
-  # The job above uses Debian 12: GCC 12 and Redis 7.0. Debian 13 has GCC 14, Clang 19 and Redis 8.0.
+  # The job above uses Debian 12, with Redis 7.0. Debian 13 has newer libraries, and Redis 8.0.
   debian-13:
     strategy:
       fail-fast: false
       matrix:
-        compiler: [g++, clang++]
+        compiler: [g++, clang++-22]
     uses: ./.github/workflows/run.yml
     with: {command: scripts/run && scripts/test && server/scripts/test, debian: "13", compiler: "${{ matrix.compiler }}"}

@@ -17,7 +17,7 @@ jobs:
       TROUPE_POWER_OFF: docker kill
       TROUPE_POWER_ON: docker start
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: git archive HEAD | docker build --tag "$TROUPE_IMAGE" --file server/deploy/Containerfile -
       - name: Build the image of the previous release
         run: |

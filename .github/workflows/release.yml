@@ -9,11 +9,12 @@ jobs:
     strategy:
       matrix:
         include:
-          - {machine: x86_64, command: scripts/package}
-          - {machine: aarch64, command: scripts/package --arm64}
+          - {machine: x86_64, runner: ubuntu-24.04}
+          - {machine: aarch64, runner: ubuntu-24.04-arm}
     uses: ./.github/workflows/run.yml
     with:
-      command: ${{ matrix.command }}
+      command: scripts/package
+      runner: ${{ matrix.runner }}
       tarball: ${{ matrix.machine }}
   publish:
     needs: build
@@ -24,7 +25,7 @@ jobs:
       GH_REPO: ${{ github.repository }}
       TAG: ${{ github.ref_name }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {merge-multiple: true}
       # This also fails if the tag is not the version of the programs.
       - run: sha256sum "troupe-${TAG#v}"-linux-{x86_64,aarch64}.tar.gz >SHA256SUMS
@@ -40,8 +41,8 @@ jobs:
     runs-on: ${{ matrix.runner }}
     permissions: {contents: read, packages: write}
     steps:
-      - uses: actions/checkout@v4
-      - uses: docker/login-action@v3
+      - uses: actions/checkout@v7
+      - uses: docker/login-action@v4
         with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
       - run: .ci/container docker
       - run: |
@@ -53,7 +54,7 @@ jobs:
     runs-on: ubuntu-latest
     permissions: {packages: write}
     steps:
-      - uses: docker/login-action@v3
+      - uses: docker/login-action@v4
         with: {registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}"}
       - run: |
           name=ghcr.io/${GITHUB_REPOSITORY,,}-tools version=${GITHUB_REF_NAME#v}

@@ -42,7 +42,6 @@ jobs:
           - apt-get install -y -qq --no-install-recommends prometheus && scripts/page monitoring
           - scripts/page firefox
           - scripts/package
-          - scripts/package --arm64 --try
     uses: ./.github/workflows/run.yml
     with: {command: "${{ matrix.command }}"}
   container:
@@ -50,11 +49,11 @@ jobs:
       matrix: {runner: [ubuntu-24.04, ubuntu-24.04-arm]}
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: .ci/container docker
-  oldest-clang: # it rejects some C++20 that GCC and the lint's Clang accept
+  arm64: # no release of Debian has the cross compiler
     uses: ./.github/workflows/run.yml
-    with: {command: scripts/test && server/scripts/test, compiler: clang++}
+    with: {command: scripts/package --arm64 --try, debian: forky}
   languages: # Debian 12's Go is too old
     uses: ./.github/workflows/run.yml
     with: {command: scripts/replay-languages, debian: "13"}
