@@ -1,7 +1,7 @@
 # Shared functions, sourced by the other scripts.
 #
 #   ensure_packages [PACKAGE...]   installs missing Debian packages
-#   ensure_node_modules FOLDER     installs Node.js, and the npm packages of that folder of the repository
+#   ensure_node_modules FOLDER     installs the npm packages of that folder of the repository
 #   build PRESET [TARGET...]       configures if necessary, then builds
 #   build_programs PARTS TARGET... does both for the release, unless TROUPE_BIN names a directory with the programs
 #   include_server                 adds the server to `parts`, unless the folder server/ is missing
@@ -16,7 +16,7 @@
 
 base_libraries="libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev libisal-dev libzstd-dev \
 libedit-dev"
-base_packages="g++ cmake ninja-build $base_libraries"
+base_packages="libc6-dev ninja-build $base_libraries"
 node_packages="libssl-dev openssl"
 test_packages="doctest-dev librapidcheck-dev zlib1g-dev python3 $node_packages"
 root=$(cd "$(dirname "$0")/.." && { [ -f third_party.cmake ] || cd ..; } && pwd) # also from server/scripts
@@ -112,13 +112,21 @@ ensure_packages() {
   rm -f /tmp/troupe-apt.$$
 }
 
+# require_tool COMMAND NAME: for the tools of which Debian has only older versions. CMake and npm check the versions.
+require_tool() {
+  command -v "$1" >/dev/null 2>&1 || {
+    echo "Troupe needs $2, but $1 is not on the PATH: see docs/installing.md#the-toolchain." >&2
+    return 1
+  }
+}
+
 # Installs exactly the locked versions, without running their install scripts.
 ensure_node_modules() (
-  command -v node >/dev/null 2>&1 || ensure_packages nodejs || exit
-  command -v npm >/dev/null 2>&1 || ensure_packages npm || exit
+  require_tool npm "Node.js 26" || exit
   cd "$root/$1" || exit
   cmp -s package-lock.json node_modules/.troupe-lock ||
-    { npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.troupe-lock; }
+    { npm ci --engine-strict --ignore-scripts --no-audit --no-fund --loglevel=error &&
+      cp package-lock.json node_modules/.troupe-lock; }
 )
 
 # keep_or_enable OPTION CONDITION...: adds a CMake option to `options`, and clears `is_configured` if it changes.
@@ -136,11 +144,7 @@ keep_or_enable() {
 }
 
 build() {
-  command -v cmake >/dev/null 2>&1 || {
-    echo "Troupe needs CMake 3.22 or later. Its dependencies, by their Debian names: $(required_packages | xargs)" >&2
-    echo "On macOS or Windows, use the container instead: see docs/installing.md." >&2
-    return 1
-  }
+  require_tool cmake "CMake 4.4 and GCC 16" || return 1
   preset=$1
   shift
   directory=$root/build/$preset

@@ -113,7 +113,7 @@ class TallyNode {
 
   async ask(line: string): Promise<string> {
     this.child.stdin.write(`${line}\n`);
-    return (await this.lines.next()).value;
+    return (await this.lines.next()).value ?? assert.fail(`the node has ended after ${line}`);
   }
 
   async add(key: string): Promise<void> {

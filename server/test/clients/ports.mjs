@@ -8,7 +8,7 @@ const portCount = 3_000;
 
 /**
  * Claims a TCP port until this process ends, by binding the UDP port of the same number. Resolves to false if either is
- * in use. An abstract Unix socket cannot serve as the claim, because the Node.js 18 of Debian 12 cannot bind one.
+ * in use.
  */
 async function claim(port) {
   const marker = createSocket("udp4").unref();
