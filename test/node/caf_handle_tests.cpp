@@ -42,12 +42,13 @@ struct actor_fixture {
 /// The statuses that a listener has been sent.
 struct status_log {
   status_listener spawn_listener(caf::actor_system& system) {
-    return system.spawn([this]() -> status_listener::behavior_type {
-      return {[this](const node_status& status) {
-        const std::lock_guard lock(mutex);
-        all.push_back(status);
+    const auto listen = [](status_listener::pointer, status_log* log) -> status_listener::behavior_type {
+      return {[log](const node_status& status) {
+        const std::lock_guard lock(log->mutex);
+        log->all.push_back(status);
       }};
-    });
+    };
+    return system.spawn(listen, this); // see docs/installing.md#caf-versions for why it has an argument
   }
   bool ends_with(const std::function<bool(const node_status&)>& condition) {
     return eventually([&] {

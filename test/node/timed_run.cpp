@@ -100,7 +100,7 @@ run_result run_with_actor(node& target, const run_plan& plan) {
   caf::actor_system_config config;
   caf::actor_system system(config);
   actor_run run{spawn_handle(system, target), run_progress(plan)};
-  system.spawn([&run](caf::event_based_actor* self) { run.fill(self); });
+  system.spawn([](caf::event_based_actor* self, actor_run* filled) { filled->fill(self); }, &run);
   run.done.get_future().wait();
   return run.progress.result;
 }
