@@ -1,10 +1,6 @@
 #include "protocol/stable_hasher.hpp"
 
-// GCC 12 warns about a branch of the inlined XXH64_update that short inputs never take.
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Warray-bounds"
 #include <xxhash.h>
-#pragma GCC diagnostic pop
 
 namespace troupe {
 

@@ -7,9 +7,7 @@ namespace troupe::trace_app {
 
 namespace {
 
-bool contains(const std::vector<std::string>& list, std::string_view item) {
-  return std::find(list.begin(), list.end(), item) != list.end();
-}
+using std::ranges::contains;
 
 bool mentions_any(const trace::value& node, std::string_view name, const std::vector<std::string>& wanted) {
   return wanted.empty() || std::any_of(wanted.begin(), wanted.end(), [&](const auto& candidate) {

@@ -40,7 +40,7 @@ endif()
 # reference, and in RapidJSON 1.1, whose operators predate C++20.
 troupe_add_known_options(-Wno-maybe-uninitialized -Wno-dangling-reference -Wno-ambiguous-reversed-operator)
 # Both compilers know the following warnings, but they are useful with one.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   troupe_add_known_options(-Wno-array-bounds -Wno-stringop-overflow) # false positives in inlined std::vector code
 elseif(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   # Match GCC, where -Wconversion and -Wpedantic do not imply these. The embedded web pages are long literals.

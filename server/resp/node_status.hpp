@@ -152,8 +152,9 @@ struct cluster_status {
   std::string pacing_member{}; ///< the name of the one that sets the pace of bulk writes; empty without any
 
   topology_view view(resp::topology shape, std::string_view local_address = {}) const {
-    // There are no endpoints until the router has started.
-    return {shape, name, endpoints.empty() ? std::vector{node_endpoint{.id = id}} : endpoints, local_address};
+    if (endpoints.empty()) // the router has not started yet
+      return {shape, name, {node_endpoint{.id = id}}, local_address};
+    return {shape, name, endpoints, local_address};
   }
 };
 

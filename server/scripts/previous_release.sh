@@ -25,8 +25,8 @@ provide_old_release() {
     ensure_packages
     extract_old_release "$tree" ||
       { echo "$0: cannot fetch release $old_release. Build it elsewhere, and set TROUPE_OLD_BIN." >&2 && exit 1; }
-    # A later compiler may warn about code that can no longer be changed.
-    CI='' CAF_ROOT='' root=$tree build release troupe-admin troupe-server
+    # A later compiler may warn about code that can no longer be changed, and rejects an unused template of RapidJSON.
+    CI='' CAF_ROOT='' CXXFLAGS=-Wno-template-body root=$tree build release troupe-admin troupe-server
   fi
   TROUPE_OLD_BIN=$(realpath "${TROUPE_OLD_BIN:-$tree/build/release/bin}")
   export TROUPE_OLD_BIN TROUPE_CLUSTER_VERSIONS="$old_cluster_version $new_cluster_version"

@@ -54,5 +54,3 @@ target_compile_options(troupe_server_sim PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-s
 troupe_library(troupe_workload INSTALL
   SOURCES amplifying_requests.cpp command_generator.cpp
   PUBLIC troupe_store)
-# GCC 12 reports a false overlap in `"x" + std::string` (GCC bug 105651).
-target_compile_options(troupe_workload PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)

@@ -6,8 +6,6 @@
 //     client.send({"INCR", "n"});
 //     const auto replies = co_await client.replies();
 //   }
-//
-// GCC 12 mishandles braced lists inside a `co_await` expression, so sending and waiting are separate calls.
 
 #include "server/sim/server_cluster.hpp"
 #include "server/sim/wire.hpp"

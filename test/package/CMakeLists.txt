@@ -1,5 +1,5 @@
 # A downstream project that links the installed libraries, into programs and into plugins.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(troupe_user LANGUAGES CXX)
 find_package(Troupe 0.8 REQUIRED)
 

@@ -3,7 +3,7 @@
 # Variables: SOURCE (the repository), WORK (a scratch directory), COMPILER.
 file(REMOVE_RECURSE ${WORK})
 file(WRITE ${WORK}/CMakeLists.txt [[
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(parent LANGUAGES CXX)
 add_subdirectory(libraries)
 add_subdirectory(${TROUPE} troupe)

@@ -1,5 +1,5 @@
 # A project that builds Troupe as a part of itself.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(lost_leader LANGUAGES CXX)
 
 include(FetchContent)

@@ -52,7 +52,7 @@ int tohex(lua_State* lua) {
 constexpr luaL_Reg functions[] = {
     {"tobit", [](lua_State* lua) { return push_bits(lua, argument(lua, 1)); }},
     {"bnot", [](lua_State* lua) { return push_bits(lua, ~argument(lua, 1)); }},
-    {"bswap", [](lua_State* lua) { return push_bits(lua, __builtin_bswap32(argument(lua, 1))); }},
+    {"bswap", [](lua_State* lua) { return push_bits(lua, std::byteswap(argument(lua, 1))); }},
     {"band", [](lua_State* lua) { return fold(lua, std::bit_and()); }},
     {"bor", [](lua_State* lua) { return fold(lua, std::bit_or()); }},
     {"bxor", [](lua_State* lua) { return fold(lua, std::bit_xor()); }},

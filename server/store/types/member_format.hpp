@@ -34,7 +34,7 @@ inline wall_time read_expiry(snapshot_parser& in) {
 }
 
 inline double read_score(snapshot_parser& in) {
-  const auto score = std::bit_cast<double>(__builtin_bswap64(in.number()));
+  const auto score = std::bit_cast<double>(std::byteswap(in.number()));
   if (std::isnan(score) || (score == 0 && std::signbit(score)))
     in.fail("invalid score");
   return score;

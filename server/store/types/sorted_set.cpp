@@ -136,7 +136,7 @@ std::size_t sorted_set::free_step() {
 void sorted_set::write(std::size_t index, std::string& out) const {
   const auto [score, member] = at(index);
   // Round scores end in zero bytes, which take no space in a varint once they come first.
-  write_number(out, __builtin_bswap64(std::bit_cast<std::uint64_t>(score)));
+  write_number(out, std::byteswap(std::bit_cast<std::uint64_t>(score)));
   write_text(out, member);
 }
 

@@ -6,35 +6,16 @@
 #include <doctest/doctest.h>
 
 #include <future>
-#include <mutex>
+#include <semaphore>
 
 namespace troupe::test::loop_deputy_test {
 
 namespace {
 
-/// The std::binary_semaphore of GCC 12 can miss a wake-up.
-class test_semaphore {
- public:
-  void release() {
-    const std::lock_guard lock(mutex_);
-    is_set_ = true;
-    changed_.notify_one();
-  }
-  void acquire() {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return std::exchange(is_set_, false); });
-  }
-
- private:
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  bool is_set_ = false;
-};
-
 /// A loop that makes a blocking call on request. The call lasts until `release`.
 struct blocked_loop {
   std::atomic<bool> should_block = false;
-  test_semaphore has_blocked, release, has_returned;
+  std::binary_semaphore has_blocked{0}, release{0}, has_returned{0};
   std::atomic<int> completed_calls = 0;
   troupe::net::actor_thread thread;
 
