@@ -22,11 +22,11 @@ extract_old_release() {
 provide_old_release() {
   local tree=$root/build/troupe-$old_release
   if [[ -z ${TROUPE_OLD_BIN:-} && ! (-x $tree/build/release/bin/troupe-server && -x $tree/build/release/bin/troupe-admin) ]]; then
-    ensure_packages
+    ensure_packages g++
     extract_old_release "$tree" ||
       { echo "$0: cannot fetch release $old_release. Build it elsewhere, and set TROUPE_OLD_BIN." >&2 && exit 1; }
-    # A later compiler may warn about code that can no longer be changed, and rejects an unused template of RapidJSON.
-    CI='' CAF_ROOT='' CXXFLAGS=-Wno-template-body root=$tree build release troupe-admin troupe-server
+    # Its users have built it with Debian's compiler, which may warn about code that can no longer be changed.
+    CI='' CAF_ROOT='' CXX=/usr/bin/g++ root=$tree build release troupe-admin troupe-server
   fi
   TROUPE_OLD_BIN=$(realpath "${TROUPE_OLD_BIN:-$tree/build/release/bin}")
   export TROUPE_OLD_BIN TROUPE_CLUSTER_VERSIONS="$old_cluster_version $new_cluster_version"
