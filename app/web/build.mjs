@@ -6,11 +6,9 @@
 import { build } from "esbuild";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { basename, join } from "node:path";
 
-const root = dirname(fileURLToPath(import.meta.url));
-process.chdir(root);
+process.chdir(import.meta.dirname);
 
 async function bundle(entry, extra = {}) {
   const result = await build({
@@ -47,7 +45,7 @@ async function page(folder, path) {
 
 /** Bundles a file for Node.js and returns the output path. */
 async function compile(name) {
-  const out = join("node_modules", ".tests");
+  const out = "build"; // the test runner skips node_modules
   mkdirSync(out, { recursive: true });
   const { text } = await bundle(name, { platform: "node", format: "esm", minify: false, packages: "external" });
   const file = join(out, basename(name).replace(/\.ts$/, ".mjs"));
