@@ -26,7 +26,10 @@ void stable_hasher::add_chunk(std::string_view text) {
 std::uint64_t stable_hasher::value() const { return XXH64_digest(&state_->hash); }
 
 std::uint64_t stable_hash(std::string_view bytes, std::uint64_t seed) {
-  return XXH64(bytes.data(), bytes.size(), seed);
+  const auto* const data = bytes.data();
+  const auto size = bytes.size();
+  [[assume(data != nullptr || size == 0)]]; // Clang's analyzer does not know this of a string_view
+  return XXH64(data, size, seed);
 }
 
 } // namespace troupe
