@@ -35,6 +35,11 @@ class any_storage {
       disk_->run_quick_sync(run_blocking);
   }
 
+  /// Passes its jobs to `background_storage::run_before_next_batch`. Call it only if there is a directory.
+  auto job_runner() {
+    return [this](std::function<void()> job) { disk_.value().run_before_next_batch(std::move(job)); };
+  }
+
   /// Call after the last write, and before the actors are destroyed.
   void stop(const actors::host& host) {
     if (const auto error = disk_ ? disk_->stop() : std::string(); !error.empty())

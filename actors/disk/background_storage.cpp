@@ -68,6 +68,14 @@ std::optional<actors::sync_result> background_storage::sync(sync_callback on_don
   return std::nullopt;
 }
 
+void background_storage::run_before_next_batch(std::function<void()> job) {
+  {
+    const std::lock_guard lock(mutex_);
+    pending_jobs_.push_back(std::move(job));
+  }
+  work_available_.notify_one();
+}
+
 bool background_storage::should_be_quick(const batch& pending) const {
   constexpr std::size_t max_bytes = 4 << 10; // with 50 clients, larger limits were up to 12 % slower
   return was_quick_ && pending.records.size() <= max_bytes && pending.snapshots.empty() &&
@@ -79,17 +87,18 @@ void background_storage::run_quick_sync(const blocking_runner& run_blocking) {
     return;
   auto pending = *std::exchange(quick_batch_, std::nullopt);
   std::unique_lock lock(mutex_);
-  if (std::exchange(is_writing_, true)) { // the worker looks for a batch before it sleeps
+  if (is_writing_ || !pending_jobs_.empty()) { // the worker looks for a batch before it sleeps
     pending_batch_ = std::move(pending);
     return;
   }
+  is_writing_ = true;
   lock.unlock();
   actors::sync_result result;
   run_blocking([&] { result = write(std::move(pending)); });
   lock.lock();
   is_writing_ = false;
   result_ = std::move(result);
-  if (log_.has_compacted_segment())
+  if (log_.has_compacted_segment() || !pending_jobs_.empty())
     work_available_.notify_one();
   lock.unlock();
   deliver_result();
@@ -129,13 +138,17 @@ void background_storage::run_worker() {
   std::unique_lock lock(mutex_);
   for (bool ok = true; ok;) {
     work_available_.wait(lock, [this] {
-      return !is_writing_ && (pending_batch_ || stopping_ || log_.has_compacted_segment());
+      return !is_writing_ &&
+             (pending_batch_ || !pending_jobs_.empty() || stopping_ || log_.has_compacted_segment());
     });
     auto pending = std::exchange(pending_batch_, std::nullopt);
-    if (!pending && stopping_) // a batch submitted before stop() is still written
+    const auto jobs = std::exchange(pending_jobs_, {});
+    if (!pending && jobs.empty() && stopping_) // what was submitted before stop() is still written
       return;
     is_writing_ = true;
     lock.unlock();
+    for (const auto& job : jobs)
+      job();
     if (pending) {
       auto result = write(std::move(*pending));
       ok = !is_fatal(result);

@@ -9,6 +9,7 @@
 #include <deque>
 #include <mutex>
 #include <thread>
+#include <vector>
 
 namespace troupe::disk {
 
@@ -41,14 +42,19 @@ class background_storage : public actors::storage {
   void keep_snapshot_room(bool is_kept) override { log_.keep_snapshot_room(is_kept); }
   void keep_catch_up_room(bool is_kept) override { log_.keep_catch_up_room(is_kept); }
 
+  /// Lets the worker write a small file beside the log. The next batch waits for that, so a disk that hangs
+  /// in the job shows as a sync that does not end. Thread-safe.
+  /// @param job  must not throw
+  void run_before_next_batch(std::function<void()> job);
+
   /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver_result();
   /// Writes the batch that `sync` has left for this function, if any, and delivers its result. In adaptive
   /// mode, the thread of `sync` must call it whenever it is idle.
   void run_quick_sync(const blocking_runner& run_blocking);
 
-  /// Writes the pending batch, abandons any unfinished snapshot and joins the threads. No more callbacks run.
-  /// Returns the undelivered error, or an empty string. A full disk is not an error.
+  /// Finishes the pending jobs and the batch, abandons any unfinished snapshot and joins the threads. No more
+  /// callbacks run. Returns the undelivered error, or an empty string. A full disk is not an error.
   std::string stop();
 
  private:
@@ -66,6 +72,7 @@ class background_storage : public actors::storage {
   std::optional<batch> quick_batch_;   ///< for `run_quick_sync`; belongs to the thread of `sync`
   std::optional<batch> pending_batch_; ///< for the worker
   std::optional<batch> stalled_batch_; ///< did not fit on the disk; the next sync retries it
+  std::vector<std::function<void()>> pending_jobs_;
   std::optional<actors::sync_result> result_;
   bool syncing_ = false;
   sync_callback on_done_; ///< from the last sync(); also receives later errors in removing segments

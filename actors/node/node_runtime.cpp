@@ -208,7 +208,13 @@ void node_runtime::send_founding_requests() {
 }
 
 void node_runtime::advance_founding() {
-  while (founding_.advance(host_.now() >= may_found_at_))
+  const auto advance = [this] {
+    bool has_advanced = false;
+    host_.await_disk(
+        [&, may_found = host_.now() >= may_found_at_] { has_advanced = founding_.advance(may_found); });
+    return has_advanced;
+  };
+  while (advance())
     if (!founding_.is_done())
       send_founding_requests();
   if (!founding_.is_done())
@@ -233,8 +239,11 @@ void node_runtime::publish_founding_status() {
 
 void node_runtime::start_actors() {
   const auto identity = founding_.log_identity();
-  auto& log = host_.open_log(identity);
-  founding_.on_log_created();
+  storage* log = nullptr;
+  host_.await_disk([&] {
+    log = &host_.open_log(identity);
+    founding_.on_log_created();
+  });
   setup_.host.recorder = host_.open_trace(identity);
   setup_.host.self = self_ = identity.self;
   initial_state_->set_founders(founding_.outcome().founders);
@@ -253,7 +262,7 @@ void node_runtime::start_actors() {
       .state = std::move(initial_state_),
       .peers = peers_,
       .directory = founding_,
-      .disk = log,
+      .disk = *log,
       .application = host_,
       .has_room_for_replies = [this] { return host_.has_room_for_replies(); },
       .host = setup_.host,

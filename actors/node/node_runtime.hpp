@@ -17,6 +17,9 @@ class node_host : public connection_host, public node_observer {
   virtual storage& open_log(const disk::log_identity& identity) = 0;
   /// Called once, before the actors start. Returns null unless they are traced.
   virtual trace::recorder* open_trace(const disk::log_identity& identity) = 0;
+  /// Runs a job that writes the directory, before there are actors, and passes on its exception. Meanwhile,
+  /// the host may call `accept`, `submit` and `expire_early_requests`.
+  virtual void await_disk(const std::function<void()>& job) { job(); }
   /// While this is false, no further request is begun.
   virtual bool has_room_for_replies() { return true; }
   /// These two let a simulator's checkers see what Raft sends and gets.

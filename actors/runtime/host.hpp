@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <exception>
 #include <functional>
+#include <optional>
 #include <string>
 
 namespace troupe::actors {
@@ -53,8 +54,9 @@ struct host {
   std::function<instant()> boot_clock = nullptr;
   /// The lag of the cluster's time (see `cluster_clock`), as the node's last run has stored it.
   std::chrono::milliseconds clock_lag{0};
-  /// Stores a new `clock_lag` durably, and returns whether that has succeeded. Null: the node has no disk.
-  std::function<bool(std::chrono::milliseconds)> store_clock_lag = nullptr;
+  /// Stores a new `clock_lag` durably, without blocking. Repeat the call until it returns whether that has
+  /// succeeded. Null: the node has no disk.
+  std::function<std::optional<bool>(std::chrono::milliseconds)> store_clock_lag = nullptr;
   /// Decodes the data of log entries for traces; set by the owner of the actors.
   trace::entry_packer pack_entry = nullptr;
 };

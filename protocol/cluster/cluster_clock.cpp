@@ -164,7 +164,8 @@ cluster_clock::skew_report cluster_clock::skews(const context& local) const {
 /// Measures the lag by the majority's time if there is one, so that a wrong clock of this node plays no part.
 /// A wall clock that is behind gives no lag: if it is corrected while the node is down, the correction would
 /// count as downtime. Without a majority, the earliest clock that is not behind stands in for it.
-void cluster_clock::update_lag(const context& local, const std::function<bool(milliseconds)>& store) {
+void cluster_clock::update_lag(const context& local,
+                               const std::function<std::optional<bool>(milliseconds)>& store) {
   if (!is_synchronized_)
     end_disagreement(local);
   if (!is_synchronized_ || !store || local.now < next_store_ || !has_quorum(local))
@@ -177,10 +178,14 @@ void cluster_clock::update_lag(const context& local, const std::function<bool(mi
   }
   const auto wall_origin = agreed_origin(local, peers::synchronized).value_or(fallback);
   const auto lag = std::max(floor<milliseconds>(wall_origin - cluster_origin(local)), 0ms);
-  if (std::chrono::abs(lag - lag_) <= step_threshold)
+  if (!storing_ && std::chrono::abs(lag - lag_) <= step_threshold)
     return;
-  if (store(lag))
-    lag_ = lag;
+  const auto attempted = storing_.value_or(lag);
+  storing_.reset();
+  if (const auto has_succeeded = store(attempted); !has_succeeded)
+    storing_ = attempted;
+  else if (*has_succeeded)
+    lag_ = attempted;
   else
     next_store_ = local.now + store_retry_interval;
 }

@@ -66,8 +66,9 @@ class cluster_clock {
   /// Passes the lag to `store` if it has changed. Call once per poll, and when the clock has become
   /// synchronized.
   /// @param local  has the offset that the node would have after a restart
-  /// @param store  returns whether it has succeeded; may be null
-  void update_lag(const context& local, const std::function<bool(milliseconds)>& store);
+  /// @param store  returns whether it has succeeded. While it returns nothing, it is still at work, and the
+  ///   next poll asks it again. May be null
+  void update_lag(const context& local, const std::function<std::optional<bool>(milliseconds)>& store);
 
   /// Call when this node is elected and has applied the entries of all earlier terms.
   void become_leader(instant now);
@@ -111,6 +112,7 @@ class cluster_clock {
   bool is_synchronized_ = false;
   std::map<replica_id, sample> samples_;
   milliseconds lag_;                         ///< as stored
+  std::optional<milliseconds> storing_;      ///< the lag that is being stored
   instant next_store_{};                     ///< of the lag, after a failure
   std::optional<instant> disagreeing_since_; ///< see `end_disagreement`
 

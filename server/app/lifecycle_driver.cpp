@@ -100,7 +100,7 @@ class id_waiter {
                 step([&] { lifecycle_.on_event(event, node_.transport()); });
               }) {
     if (is_rejoining())
-      use_listed_addresses(node_.transport(), arguments, services.host());
+      use_listed_addresses(node_.transport(), arguments, services.host(), [](const auto& job) { job(); });
   }
   ~id_waiter() {
     is_stopped_ = true;
@@ -192,7 +192,7 @@ class id_waiter {
 } // namespace
 
 void use_listed_addresses(peer::tcp_transport& transport, const server_arguments& arguments,
-                          const actors::host& host) {
+                          const actors::host& host, const actors::disk_job_runner& run) {
   const auto with_directory = [directory = arguments.data_dir, log = host.log](const auto& use) {
     try {
       disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
@@ -205,8 +205,10 @@ void use_listed_addresses(peer::tcp_transport& transport, const server_arguments
     using record = peer::address_overrides::record;
     record saved;
     with_directory([&](auto& files) { saved = disk::read_metadata<record>(files).value_or(saved); });
-    transport.use_overrides(std::move(saved), [with_directory](const record& changed) {
-      with_directory([&](auto& files) { disk::write_metadata(files, changed); });
+    transport.use_overrides(std::move(saved), [with_directory, run](const record& changed) {
+      run([with_directory, changed] {
+        with_directory([&](auto& files) { disk::write_metadata(files, changed); });
+      });
     });
   }
   transport.use_contacts(arguments.initial_cluster);

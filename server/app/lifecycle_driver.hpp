@@ -1,6 +1,7 @@
 #pragma once
 // Connects `disk::lifecycle` to the data directory, the clock and the sockets.
 
+#include "actors/clock_lag.hpp"
 #include "server/app/options/arguments.hpp"
 #include "server/disk/lifecycle.hpp"
 
@@ -27,8 +28,9 @@ void set_aside_removed_directory(const std::string& directory, const actors::hos
 
 /// Gives the transport the addresses in `--initial-cluster`, and keeps those that it abandons in the
 /// directory.
+/// @param run  runs each write
 void use_listed_addresses(peer::tcp_transport& transport, const server_arguments& arguments,
-                          const actors::host& host);
+                          const actors::host& host, const actors::disk_job_runner& run);
 
 /// A node without a disk is a new lone node at every start.
 disk::serving_node in_memory_node();

@@ -198,7 +198,7 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors();
   server_.emplace(actors::server_loops{clients, clients, consensus}, setup());
   is_running_ = true;
-  use_listed_addresses(transport_, arguments_, host_);
+  use_listed_addresses(transport_, arguments_, host_, storage_.job_runner());
   log_startup();
 }
 
@@ -249,7 +249,7 @@ cluster::peer_info running_server::describe_self() const {
 }
 
 actors::server_setup running_server::setup() {
-  auto host = actors::with_clock_lag(host_, arguments_.data_dir);
+  auto host = actors::with_clock_lag(host_, arguments_.data_dir, storage_.job_runner());
   host.recorder = &recorder_;
   host.describe_exception = std::bind_front(&running_server::describe_exception, this);
   // Otherwise the dashboard serves only local clients, and the peers are remote.

@@ -1,4 +1,4 @@
-// A node with the state machine of tally.hpp, for faults.py, troubles.py and bench.py:
+// A node with the state machine of tally.hpp, for the Python scripts in this directory:
 //
 //   tally_node NAME DIRECTORY NAME=HOST:PORT,... SNAPSHOT_BYTES [CERTIFICATES]
 //
@@ -64,10 +64,12 @@ duration monotonic_time() { return std::chrono::steady_clock::now().time_since_e
 struct {
   std::atomic<std::int64_t> apply, read, load; ///< how long such a call takes; `read` is for those of `flood`
   std::atomic<std::int64_t> sync;              ///< likewise
+  std::atomic<std::int64_t> lag_sync;          ///< likewise, but only of the file `clock-lag`
   std::atomic<std::int64_t> date;              ///< how far the wall clock is ahead
 
   void for_each(const auto& visit) {
     visit("apply", apply), visit("read", read), visit("load", load), visit("sync", sync), visit("date", date);
+    visit("lag_sync", lag_sync);
   }
 } troubles;
 std::atomic<std::uint64_t> slow_reads = 0;
@@ -287,6 +289,9 @@ int serve(const std::vector<std::string>& arguments) {
 extern "C" int fdatasync(int descriptor) {
   static const auto original = reinterpret_cast<int (*)(int)>(::dlsym(RTLD_NEXT, "fdatasync"));
   troupe::test::take_time(troupe::test::troubles.sync);
+  if (troupe::test::troubles.lag_sync != 0 &&
+      std::filesystem::read_symlink(fmt::format("/proc/self/fd/{}", descriptor)).stem() == "clock-lag")
+    troupe::test::take_time(troupe::test::troubles.lag_sync);
   return original(descriptor);
 }
 

@@ -50,6 +50,35 @@ TEST_CASE_FIXTURE(restarted_leader, "cluster clock: downtime is counted once a m
   CHECK(clock.skews(context()).skews.at({1}) / 1h == 24);
 }
 
+TEST_CASE_FIXTURE(restarted_leader, "cluster clock: a lag that changes during its write is stored next") {
+  voters = {{1}};
+  run(1s, {0h});
+  std::vector<std::int64_t> hours;
+  const auto poll = [&](milliseconds skew, std::optional<bool> result) {
+    own_skew = skew;
+    clock.update_lag(context(), [&](milliseconds lag) {
+      hours.push_back(std::chrono::round<std::chrono::hours>(lag).count());
+      return result;
+    });
+  };
+  poll(24h, std::nullopt);
+  poll(0h, std::nullopt);
+  SUBCASE("the write succeeds") {
+    poll(0h, true);
+    poll(0h, true);
+    poll(0h, true);
+    CHECK(hours == std::vector<std::int64_t>{24, 24, 24, 0});
+  }
+  SUBCASE("the write fails") {
+    poll(0h, false);
+    poll(48h, true); // too soon after the failure
+    now = now + 10s;
+    poll(24h, true);
+    poll(24h, true);
+    CHECK(hours == std::vector<std::int64_t>{24, 24, 24, 24});
+  }
+}
+
 TEST_CASE_FIXTURE(restarted_leader, "cluster clock: a fast minority clock does not advance time") {
   run(10s, {4s, 0s});
   CHECK(log_error_ms() == 0);

@@ -9,6 +9,7 @@
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
+#include <future>
 #include <random>
 
 namespace troupe {
@@ -21,8 +22,8 @@ using actors::log_level;
 constexpr std::size_t max_queued_log_lines = 10'000;
 /// How long the destructor waits for pending requests, and then for the leadership transfer.
 constexpr std::chrono::seconds grace_period{1};
-/// The pause between two attempts to open a file in a shortage.
-constexpr std::chrono::milliseconds shortage_retry_interval{50};
+/// The pause between two attempts to open a file in a shortage, and between two looks at a slow disk.
+constexpr std::chrono::milliseconds retry_interval{50};
 /// A shortage has passed if no attempt has failed for this long. Dials are a second apart.
 constexpr std::chrono::milliseconds shortage_memory{1'500};
 /// How often the node looks at its certificates, and at the problems that pass without an event.
@@ -59,13 +60,14 @@ void node::process::start() try {
     trace_.emplace(checked_, options_.trace_buffer_bytes, *classifier_, make_host().log);
   auto raft = actors::node_raft_options();
   raft.seed = random_number();
+  const auto run_on_disk = [this](auto job) { parts_->storage->run_before_next_batch(std::move(job)); };
   runtime.emplace(
       actors::node_runtime_setup{.identity = checked_.identity,
                                  .session = {random_number()},
                                  .raft_thread = raft_thread.actors(),
                                  .applier_thread = applier_thread.actors(),
                                  .make_state = options_.make_state,
-                                 .host = actors::with_clock_lag(make_host(), data_path_),
+                                 .host = actors::with_clock_lag(make_host(), data_path_, run_on_disk),
                                  .raft = raft,
                                  .snapshots = {.snapshot_after_bytes = options_.snapshot_after_bytes},
                                  .timeout = options_.timeout,
@@ -105,6 +107,29 @@ actors::storage& node::process::open_log(const disk::log_identity& identity) {
       disk::background_storage::sync_mode::adaptive);
   parts_->monitor.emplace(data_path_, storage, [this](const std::string& damage) { on_damage(damage); });
   return storage;
+}
+
+/// The disk may hang, or lack a descriptor. The requests must still time out, and the status must say why.
+void node::process::await_disk(const std::function<void()>& job) {
+  const auto report = [this](const std::string& problem) {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(hung_disk_, problem) == problem)
+      return;
+    if (!problem.empty())
+      log(log_level::warning, problem);
+    announce_status();
+  };
+  auto done = std::async(job);
+  auto hung_at = now() + actors::health_monitor::max_delay;
+  while (done.wait_for(retry_interval) == std::future_status::timeout) {
+    take_submissions();
+    parts_->runtime->expire_early_requests();
+    if (const std::lock_guard lock(mutex_); now() < shortage_until_)
+      hung_at = now() + actors::health_monitor::max_delay;
+    report(now() < hung_at ? "" : actors::describe_hung_disk());
+  }
+  report("");
+  done.get();
 }
 
 trace::recorder* node::process::open_trace(const disk::log_identity& identity) {
@@ -325,7 +350,8 @@ node_status node::process::status() {
   std::unique_lock lock(mutex_);
   auto current = status_;
   if (current.phase != node_phase::stopped)
-    for (const auto& problem : {now() < shortage_until_ ? shortage_ : "", damage_, certificate_problem_})
+    for (const auto& problem :
+         {now() < shortage_until_ ? shortage_ : "", hung_disk_, damage_, certificate_problem_})
       actors::add_problem(current.problem, problem);
   lock.unlock();
   for (const auto& [thread, name] : {std::pair(&callbacks_, "a callback"),
@@ -350,15 +376,9 @@ void node::process::on_shortage(const std::string& error) {
 bool node::process::wait_in_shortage() {
   std::unique_lock lock(mutex_);
   const bool lacks_id = status_.phase == node_phase::founding || status_.phase == node_phase::joining;
-  if (changed_.wait_for(lock, shortage_retry_interval,
-                        [&] { return has_replied_to_all_ || is_stop_due_ || (is_destroyed_ && lacks_id); }))
-    return false;
-  lock.unlock();
-  if (lacks_id) { // then this is Raft's thread, but the requests must still time out
-    take_submissions();
-    parts_->runtime->expire_early_requests();
-  }
-  return true;
+  return !changed_.wait_for(lock, retry_interval, [&] {
+    return has_replied_to_all_ || is_stop_due_ || (is_destroyed_ && lacks_id);
+  });
 }
 
 void node::process::on_damage(const std::string& damage) {

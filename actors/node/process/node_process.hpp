@@ -81,6 +81,7 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   }
   actors::storage& open_log(const disk::log_identity& identity) override;
   trace::recorder* open_trace(const disk::log_identity& identity) override;
+  void await_disk(const std::function<void()>& job) override;
   bool has_room_for_replies() override { return waiting_reply_bytes_ <= options_.max_pending_bytes; }
   void on_status(const node_status& status) override;
   void on_members(const actors::node_members& members) override {
@@ -138,7 +139,8 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   std::string shortage_;                   ///< the last error of that kind
   instant shortage_until_;
   net::log_limiter shortage_limiter_;
-  std::string damage_; ///< in the directory
+  std::string hung_disk_; ///< before there are actors
+  std::string damage_;    ///< in the directory
   std::string certificate_problem_;
   std::shared_ptr<actors::backup_file> backup_; ///< the last one
 

@@ -8,6 +8,11 @@
 
 namespace troupe::actors {
 
+std::string describe_hung_disk() {
+  return fmt::format("a write to the disk has not finished within {:g} s",
+                     in_seconds(health_monitor::max_delay));
+}
+
 bool status_keeper::update(instant now) {
   const auto& members = node_.members;
   const auto& health = node_.health;
@@ -98,10 +103,7 @@ std::string status_keeper::describe_health(instant now) {
                         ? ""
                         : fmt::format("a call of the state machine has not returned within {:g} s",
                                       in_seconds(max_call_time_));
-  const auto hung_disk = !health.is_disk_hung || is_disk_full
-                             ? ""
-                             : fmt::format("a write to the disk has not finished within {:g} s",
-                                           in_seconds(health_monitor::max_delay));
+  const auto hung_disk = !health.is_disk_hung || is_disk_full ? "" : describe_hung_disk();
   std::string problems = track(hang_, hang, now);
   add_problem(problems, is_disk_full ? "the disk is full" : "");
   add_problem(problems, track(hung_disk_, hung_disk, now));

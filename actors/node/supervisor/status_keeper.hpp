@@ -11,6 +11,9 @@
 
 namespace troupe::actors {
 
+/// The problem of a node whose disk does not respond.
+std::string describe_hung_disk();
+
 /// Why a node that has applied the entry of its start is not ready yet.
 inline constexpr auto replay_is_not_compared =
     "this node waits until a majority has confirmed the replies of its replay";

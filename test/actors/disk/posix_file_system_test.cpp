@@ -168,6 +168,29 @@ TEST_CASE("background storage: the caller writes a small batch, and the worker a
   CHECK(reopened.take_recovered_state().entries.size() == 10'001);
 }
 
+TEST_CASE("background storage: a job runs on the worker before the next batch, also at the stop") {
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
+  disk::disk_log log(files, test_identity);
+  completion_signal done;
+  disk::background_storage storage(
+      log, [&done] { done.notify(); }, disk::background_storage::sync_mode::adaptive);
+  const auto before = log.syncs();
+  std::binary_semaphore may_end(0);
+  std::vector<std::uint64_t> syncs_seen;
+  const auto job = [&] { syncs_seen.push_back(log.syncs() - before); };
+  storage.run_before_next_batch([&] { may_end.acquire(); });
+  storage.run_before_next_batch(job);
+  storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
+  CHECK_FALSE(storage.sync([](const actors::sync_result&) {}));
+  storage.run_quick_sync([](const std::function<void()>&) { FAIL_CHECK("the batch has overtaken the job"); });
+  may_end.release();
+  REQUIRE(done.wait());
+  storage.run_before_next_batch(job);
+  CHECK(storage.stop().empty());
+  CHECK(syncs_seen == std::vector<std::uint64_t>{0, 1});
+}
+
 TEST_CASE("posix files: unwritten ranges read as zeros, and zero-filling never overwrites data") {
   const temp_directory directory;
   posix_file_system files(directory / "data", posix_file_system::access::exclusive);
