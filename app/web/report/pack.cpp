@@ -1,7 +1,9 @@
 #include "app/web/report/pack.hpp"
 
+#include "protocol/base64.hpp"
 #include "protocol/invariant.hpp"
 
+#include <fmt/format.h>
 #include <isa-l/igzip_lib.h>
 #include <limits>
 #include <memory>
@@ -28,6 +30,32 @@ std::int64_t string_table::intern(std::string_view text) {
   return ids_[strings_.back()] = std::ssize(strings_) - 1;
 }
 
+void describe_columns(json::json_writer& header, const std::vector<column>& columns) {
+  header.member("columns", columns, [&](const auto& col) {
+    header.member("name", col.name());
+    header.member("count", col.count());
+    header.member("wide", col.wide());
+  });
+}
+
+void append_with_size(std::string& out, std::string_view bytes) {
+  constexpr unsigned byte_bits = 8;
+  for (unsigned i = 0; i < sizeof(std::uint32_t); ++i)
+    out.push_back(static_cast<char>(static_cast<std::uint32_t>(bytes.size()) >> (byte_bits * i)));
+  out += bytes;
+}
+
+std::string pack(std::string_view header, const std::vector<column>& columns) {
+  std::string bytes;
+  append_with_size(bytes, header);
+  for (const auto& col : columns)
+    bytes += col.bytes();
+  return bytes;
+}
+
+namespace {
+
+/// Compresses to the zlib format, which DecompressionStream("deflate") expects.
 std::string zlib_compress(std::string_view bytes) {
   constexpr std::size_t max_overhead = 1024; // of the headers, besides 5 bytes for each 64 KiB
   std::string out(bytes.size() + bytes.size() / 1024 + max_overhead, '\0');
@@ -47,6 +75,13 @@ std::string zlib_compress(std::string_view bytes) {
   require(status == COMP_OK, "ISA-L cannot deflate {} bytes: {}", bytes.size(), status);
   out.resize(stream->total_out);
   return out;
+}
+
+} // namespace
+
+std::string format_script(std::string_view name, std::string_view bytes) {
+  return fmt::format("<script type=\"text/plain\" id=\"{}\">{}</script>\n", name,
+                     to_base64(zlib_compress(bytes)));
 }
 
 } // namespace troupe::web

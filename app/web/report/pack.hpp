@@ -4,6 +4,8 @@
 // Layout: header size (u32, little-endian), JSON header, then the columns in header order. The result is
 // deflated and base64-encoded. Columns are delta-encoded as zigzag varints.
 
+#include "actors/json/writer.hpp"
+
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -47,7 +49,14 @@ class string_table {
   std::unordered_map<std::string, std::int64_t, hash, std::equal_to<>> ids_;
 };
 
-/// Compresses to the zlib format, which DecompressionStream("deflate") expects.
-std::string zlib_compress(std::string_view bytes);
+/// Writes the member of a header that lists its columns.
+void describe_columns(json::json_writer& header, const std::vector<column>& columns);
+/// Appends the size (u32, little-endian) and the bytes.
+void append_with_size(std::string& out, std::string_view bytes);
+/// Returns the layout above, before its compression.
+std::string pack(std::string_view header, const std::vector<column>& columns);
+
+/// Compresses the data, and embeds it in a script element that browsers do not execute.
+std::string format_script(std::string_view name, std::string_view bytes);
 
 } // namespace troupe::web

@@ -1,8 +1,8 @@
 #include "app/web/report/page.hpp"
 
 #include "actors/json/writer.hpp"
+#include "app/web/report/contents.hpp"
 #include "app/web/report/tables.hpp"
-#include "protocol/base64.hpp"
 #include "protocol/invariant.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
@@ -19,9 +19,6 @@
 namespace troupe::web {
 
 namespace {
-
-/// Records per compressed chunk: large enough to compress well, small enough to inflate on a click.
-constexpr std::size_t records_per_chunk = 2'000;
 
 /// The check result for the whole run.
 struct verdict {
@@ -166,11 +163,7 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
     out.member("is_foreign", data.is_foreign);
     out.member("strings", data.strings.all());
     out.member("zero_ns", data.zero_ns);
-    out.member("columns", data.columns, [&](const auto& col) {
-      out.member("name", col.name());
-      out.member("count", col.count());
-      out.member("wide", col.wide());
-    });
+    describe_columns(out, data.columns);
     out.member("records_per_chunk", records_per_chunk);
     out.member("chunks", chunks);
     out.key("verdict");
@@ -190,46 +183,6 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
     out.member("grades", notes.grades);
   });
   return text;
-}
-
-/// Embeds data in a script element that browsers do not execute.
-std::string format_script(std::string_view name, std::string_view bytes) {
-  return fmt::format("<script type=\"text/plain\" id=\"{}\">{}</script>\n", name,
-                     to_base64(zlib_compress(bytes)));
-}
-
-void write_tables(std::ostream& out, const std::string& header, const tables& data) {
-  std::string bytes;
-  constexpr unsigned byte_bits = 8;
-  for (unsigned i = 0; i < sizeof(std::uint32_t); ++i)
-    bytes.push_back(static_cast<char>(static_cast<std::uint32_t>(header.size()) >> (byte_bits * i)));
-  bytes += header;
-  for (const auto& col : data.columns)
-    bytes += col.bytes();
-  out << format_script("trace", bytes);
-}
-
-/// A chunk has one line per record: the content, the Raft state changes and each decision, with tabs between
-/// them. A decision has the names of its act and its reason, and a sentence. Compact JSON contains no tabs or
-/// newlines, and the page replaces ids with names.
-std::vector<std::string> format_contents(const trace::timeline& timeline) {
-  const auto& records = timeline.records();
-  std::vector<std::string> scripts((records.size() + records_per_chunk - 1) / records_per_chunk);
-  trace::for_each_index(scripts.size(), 1, [&](std::size_t number) {
-    std::string chunk;
-    for (auto i = number * records_per_chunk; i < std::min(records.size(), (number + 1) * records_per_chunk);
-         ++i) {
-      chunk.append(records[i].content.view()).append("\t").append(records[i].raft.view());
-      for (std::size_t count = 0; const auto& sentence : trace::describe_decisions(records[i])) {
-        const auto& made = records[i].decisions[count++];
-        chunk +=
-            fmt::format("\t{} {} {}", trace::name_of(made.what), trace::name_of(made.why.kind), sentence);
-      }
-      chunk += '\n';
-    }
-    scripts[number] = format_script(fmt::format("contents-{}", number), chunk);
-  });
-  return scripts;
 }
 
 tables fill_tables(const trace::timeline& timeline, const trace::request_list& requests) {
@@ -261,12 +214,13 @@ void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nano
   }
   auto data = pending_data.get();
   add_highlights(data, requests, outcome.culprits, outcome.counterexample);
-  const auto contents = pending_contents.get();
+  const auto [chunks, tags, filters] = pending_contents.get();
   out << page.substr(0, placeholder);
-  write_tables(out, format_header(data, timeline, outcome, contents.size(), notes), data);
-  for (const auto& script : contents)
+  out << format_script("trace",
+                       pack(format_header(data, timeline, outcome, chunks.size(), notes), data.columns));
+  for (const auto& script : chunks)
     out << script;
-  out << page.substr(placeholder + trace_placeholder.size());
+  out << tags << filters << page.substr(placeholder + trace_placeholder.size());
 }
 
 } // namespace troupe::web

@@ -11,7 +11,7 @@ const folder = join(tmpdir(), `troupe-page-${process.getuid!()}`);
 const run = (program: string, ...args: string[]) => execFileSync(join(programs, program), args, { stdio: ["ignore", "ignore", "inherit"] });
 
 /** Ignores a failing grade (exit status 1), but throws on other errors. */
-const simulate = (...args: string[]) => {
+export const simulate = (...args: string[]) => {
   try {
     run("troupe-sim", ...args);
   } catch (error) {

@@ -71,8 +71,8 @@ export function buildTrace(rows: TestRow[]): Promise<Trace> {
   const bytes = [Buffer.alloc(4), Buffer.from(header), ...columns.map(([, , values]) => Buffer.from(encodeColumn(values)))];
   bytes[0].writeUInt32LE(Buffer.byteLength(header));
   const all = deflateSync(Buffer.concat(bytes)).toString("base64");
-  const contents = deflateSync(rows.map(() => "\t\n").join("")).toString("base64");
-  return Trace.read((name) => (name === "trace" ? all : contents));
+  const blocks: Record<string, string> = { "contents-0": rows.map(() => "\t\n").join(""), filters: "\x01\0\0\0\0" };
+  return Trace.read((name) => (name === "trace" ? all : deflateSync(blocks[name]).toString("base64")));
 }
 
 function encodeColumn(values: number[]): number[] {

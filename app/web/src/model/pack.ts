@@ -13,7 +13,11 @@ export interface TraceFile {
   complete: boolean;
 }
 
-export interface Header {
+interface ColumnList {
+  columns: { name: string; count: number; wide: boolean }[];
+}
+
+export interface Header extends ColumnList {
   format: number;
   files: TraceFile[];
   /** Their ids. */
@@ -25,7 +29,6 @@ export interface Header {
   strings: string[];
   /** The trace clock value shown as time 0. Times in columns are relative to it. */
   zero_ns: number;
-  columns: { name: string; count: number; wide: boolean }[];
   records_per_chunk: number;
   chunks: number;
   verdict: { state: "ok" | "violation" | "unknown"; summary: string; rows: number[] };
@@ -51,20 +54,31 @@ export interface Pack {
   header: Header;
   columns: Map<string, Column>;
   chunk(index: number): Promise<string>;
+  /** Decompresses another block of the page. */
+  block(name: string): Promise<Uint8Array>;
 }
 
 /** Returns a base64 block by name, from a script element of the page or from a test. */
 export type Source = (name: string) => string;
 
 export async function unpack(source: Source): Promise<Pack> {
-  const bytes = new Uint8Array(await inflate(source("trace")));
-  const headerBytes = new DataView(bytes.buffer).getUint32(0, true);
-  const header = JSON.parse(new TextDecoder().decode(bytes.subarray(4, 4 + headerBytes))) as Header;
-  const reader = new VarintReader(bytes, 4 + headerBytes);
+  const block = async (name: string) => new Uint8Array(await inflate(source(name)));
+  const chunk = async (index: number) => new TextDecoder().decode(await block(`contents-${index}`));
+  return { ...readColumns<Header>(await block("trace")), chunk, block };
+}
+
+/** The bytes that follow their size at this offset. */
+export function sizedBytes(bytes: Uint8Array, offset: number): Uint8Array {
+  return bytes.subarray(offset + 4, offset + 4 + new DataView(bytes.buffer).getUint32(offset, true));
+}
+
+export function readColumns<H extends ColumnList>(bytes: Uint8Array): { header: H; columns: Map<string, Column> } {
+  const json = sizedBytes(bytes, 0);
+  const header = JSON.parse(new TextDecoder().decode(json)) as H;
+  const reader = new VarintReader(bytes, 4 + json.length);
   const columns = new Map<string, Column>();
   for (const c of header.columns) columns.set(c.name, reader.column(c.count, c.wide));
-  const read = async (index: number) => new TextDecoder().decode(await inflate(source(`contents-${index}`)));
-  return { header, columns, chunk: read };
+  return { header, columns };
 }
 
 async function inflate(base64: string): Promise<ArrayBuffer> {

@@ -24,124 +24,148 @@ export function isEmpty(query: Query): boolean {
   return query.words.length === 0 && fields.every((f) => query[f] === undefined);
 }
 
-/** A row meets a condition if its columns do, or else if its line of contents has the pattern. */
+/** Has 1 for each row that is known to meet a condition, and 0 for the others. */
+type Marks = Uint8Array;
+
+/** A row meets a condition if it is marked, or else if its line of contents has the pattern. */
 interface Condition {
-  inColumns(row: number): boolean;
-  pattern?: RegExp;
+  marks: Marks;
+  /** Each match of the pattern contains the literal, in some case. */
+  text?: { pattern: RegExp; literal: string };
 }
 
 const escaped = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
-const inJson = (text: string) => escaped(JSON.stringify(text).slice(1, -1));
-const equalTo = (wanted: string) => (text: string) => text.toLowerCase() === wanted.toLowerCase();
+const inJson = (text: string) => JSON.stringify(text).slice(1, -1);
+
+function equalTo(wanted: string): (text: string) => boolean {
+  const lower = wanted.toLowerCase();
+  return (text) => text.toLowerCase() === lower;
+}
 
 /** Keys and MIDs are long, so their beginning is enough, in any case. But a whole one matches only itself. */
-function identifier(wanted: string, known: string[]) {
-  const isExact = known.includes(wanted);
-  const isWhole = isExact || known.some(equalTo(wanted));
+function identifier(wanted: string, isKnown: (test: (text: string) => boolean) => boolean) {
+  const isExact = isKnown((text) => text === wanted);
+  const isWhole = isExact || isKnown(equalTo(wanted));
   const whole = new RegExp(`^${escaped(wanted)}${isWhole ? "$" : ""}`, isExact ? "" : "i");
   return {
     test: (text: string) => whole.test(text),
-    after: (prefix: string) => new RegExp(`${prefix}${inJson(wanted)}${isWhole ? '"' : ""}`, isExact ? "g" : "gi"),
+    /** @param before  a pattern for what precedes the prefix */
+    after(prefix: string, before = "") {
+      const literal = `${prefix}${inJson(wanted)}${isWhole ? '"' : ""}`;
+      return { literal, pattern: new RegExp(before + escaped(literal), isExact ? "g" : "gi") };
+    },
   };
 }
-const midOf = (trace: Trace, wanted: string) => identifier(wanted, trace.operations.all.flatMap((op) => op.mids));
-const keyOf = (trace: Trace, wanted: string) => identifier(wanted, trace.operations.all.map((op) => op.key));
+const midOf = (trace: Trace, wanted: string) => identifier(wanted, (test) => trace.operations.all.some((op) => op.mids.some(test)));
+const keyOf = (trace: Trace, wanted: string) => identifier(wanted, (test) => trace.operations.all.some((op) => test(op.key)));
 
-/** Whether one of these columns of a row has a string that passes the test. Tests each distinct string only once. */
-function anyColumn(trace: Trace, names: string[], test: (text: string) => boolean): (row: number) => boolean {
-  const passes = Uint8Array.from(trace.header.strings, (text) => Number(test(text)));
-  const columns = names.map((name) => trace.int32Column(name));
-  return (row) => columns.some((column) => passes[column[row]] === 1);
+/** Marks the rows that have a string in one of these columns that passes the test. Tests each string at most once. */
+function anyColumn(trace: Trace, names: string[], test: (text: string) => boolean): Marks {
+  const marks = new Uint8Array(trace.count);
+  const passes = new Int8Array(trace.header.strings.length).fill(-1);
+  for (const column of names.map((name) => trace.int32Column(name)))
+    for (let row = 0; row < column.length; ++row) {
+      if (passes[column[row]] < 0) passes[column[row]] = Number(test(trace.text(column[row])));
+      marks[row] |= passes[column[row]];
+    }
+  return marks;
 }
 
-function onReplica(trace: Trace, test: (name: string) => boolean): (row: number) => boolean {
+/** Adds the rows of the replicas whose names pass the test. */
+function orOnReplica(trace: Trace, test: (name: string) => boolean, marks: Marks): Marks {
   const [passes, replicas] = [trace.replicas.map(test), trace.int32Column("replica")];
-  return (row) => replicas[row] >= 0 && passes[replicas[row]];
+  for (let row = 0; row < marks.length; ++row) if (replicas[row] >= 0 && passes[replicas[row]]) marks[row] = 1;
+  return marks;
 }
 
-function onNetwork(trace: Trace, test: (endpoint: string) => boolean): (row: number) => boolean {
-  const [isEndpoint, kinds] = [anyColumn(trace, ["from", "to"], test), trace.int32Column("kind")];
-  return (row) => kinds[row] === Kind.network && isEndpoint(row);
+function onNetwork(trace: Trace, test: (endpoint: string) => boolean): Marks {
+  const [marks, kinds] = [anyColumn(trace, ["from", "to"], test), trace.int32Column("kind")];
+  for (let row = 0; row < marks.length; ++row) if (kinds[row] !== Kind.network) marks[row] = 0;
+  return marks;
 }
 
-const filters: Record<Field, (trace: Trace, value: string) => Condition> = {
-  type(trace, value) {
-    const inColumns = anyColumn(trace, ["type", "inner"], equalTo(value));
-    const isRecordType = trace.causes.some((_, row) => inColumns(row));
-    // Each decision begins with the names of its act and its reason.
-    return { inColumns, pattern: isRecordType ? undefined : new RegExp(`\\t(?:\\w+ )?${escaped(value)} `, "gi") };
+/** Adds the rows that have one of these tags, in any case. */
+async function orTagged(trace: Trace, tags: string[], marks: Marks): Promise<Marks> {
+  const tests = tags.map(equalTo);
+  for (const rows of await trace.searchIndex.tagged((tag) => tests.some((test) => test(tag)))) for (const row of rows) marks[row] = 1;
+  return marks;
+}
+
+const filters: Record<Field, (trace: Trace, value: string) => Condition | Promise<Condition>> = {
+  async type(trace, value) {
+    const marks = anyColumn(trace, ["type", "inner"], equalTo(value));
+    // If no record has that type, it may be the act or the reason of a decision.
+    return { marks: marks.includes(1) ? marks : await orTagged(trace, [`type:${value}`], marks) };
   },
-  term: (_, value) => ({ inColumns: () => false, pattern: new RegExp(`"term":${Number(value)}\\b`, "g") }),
+  term: async (trace, value) => ({ marks: await orTagged(trace, [`term:${Number(value)}`], new Uint8Array(trace.count)) }),
   key(trace, value) {
     const key = keyOf(trace, value);
     const mids = new Set(trace.operations.all.filter((op) => key.test(op.key)).flatMap((op) => op.mids));
     // The key is the first argument of a command such as `["SET","key","value"]`.
-    return { inColumns: anyColumn(trace, ["mid"], (mid) => mids.has(mid)), pattern: key.after('"command":\\["[^"\\n]*","') };
+    return { marks: anyColumn(trace, ["mid"], (mid) => mids.has(mid)), text: key.after('","', '"command":\\["[^"\\n]*') };
   },
-  client(trace, value) {
+  async client(trace, value) {
     const ids = [value, ...Object.keys(trace.header.names).filter((id) => equalTo(value)(trace.nameOf(id)))];
-    return { inColumns: onNetwork(trace, equalTo(value)), pattern: new RegExp(`"client":"(?:${ids.map(inJson).join("|")})"`, "gi") };
+    return { marks: await orTagged(trace, ids.map((id) => `client:${inJson(id)}`), onNetwork(trace, equalTo(value))) };
   },
   mid(trace, value) {
     const mid = midOf(trace, value);
-    return { inColumns: anyColumn(trace, ["mid"], mid.test), pattern: mid.after('"MID":"') };
+    return { marks: anyColumn(trace, ["mid"], mid.test), text: mid.after('"MID":"') };
   },
   replica(trace, value) {
     const isNamed = equalTo(trace.nameOf(value.toUpperCase()));
-    const [isOwn, isEndpoint] = [onReplica(trace, isNamed), onNetwork(trace, isNamed)];
-    return { inColumns: (row) => isOwn(row) || isEndpoint(row) };
+    return { marks: orOnReplica(trace, isNamed, onNetwork(trace, isNamed)) };
   },
   actor(trace, value) {
-    const [isReceiver, isNet, kinds] = [anyColumn(trace, ["to"], equalTo(value)), equalTo(value)("net"), trace.int32Column("kind")];
-    return { inColumns: (row) => (kinds[row] === Kind.network ? isNet : isReceiver(row)) };
+    const [marks, isNet, kinds] = [anyColumn(trace, ["to"], equalTo(value)), equalTo(value)("net"), trace.int32Column("kind")];
+    for (let row = 0; row < marks.length; ++row) if (kinds[row] === Kind.network) marks[row] = Number(isNet);
+    return { marks };
   },
-  outcome: (trace, value) => ({ inColumns: anyColumn(trace, ["outcome"], equalTo(value)) }),
+  outcome: (trace, value) => ({ marks: anyColumn(trace, ["outcome"], equalTo(value)) }),
 };
 
 function wordCondition(trace: Trace, word: string): Condition {
   const hasWord = (text: string) => text.toLowerCase().includes(word);
-  const [isNamed, isOwn] = [anyColumn(trace, ["type", "inner", "outcome", "mid", "from", "to"], hasWord), onReplica(trace, hasWord)];
-  const others = new Set(trace.int32Column("note_row").filter((row) => hasWord(trace.noteOf(row))));
-  if (/^#?\d+$/.test(word)) others.add(trace.rowOfId(Number(word.replace("#", ""))));
-  return { inColumns: (row) => isNamed(row) || isOwn(row) || others.has(row), pattern: new RegExp(escaped(word), "gi") };
+  const marks = orOnReplica(trace, hasWord, anyColumn(trace, ["type", "inner", "outcome", "mid", "from", "to"], hasWord));
+  for (const row of trace.int32Column("note_row")) if (hasWord(trace.noteOf(row))) marks[row] = 1;
+  const named = /^#?\d+$/.test(word) ? trace.rowOfId(Number(word.replace("#", ""))) : -1;
+  if (named >= 0) marks[named] = 1;
+  return { marks, text: { literal: word, pattern: new RegExp(escaped(word), "gi") } };
 }
 
 /** Marks the lines that have the pattern. One scan of the whole text is far faster than one for each line. */
-function linesWith(pattern: RegExp, text: string, count: number): Uint8Array {
-  const marks = new Uint8Array(count);
+function markLines(pattern: RegExp, text: string, marks: Marks): void {
   let [line, end] = [-1, -1];
   for (pattern.lastIndex = 0; pattern.test(text); pattern.lastIndex = end + 1) {
     for (; end < pattern.lastIndex - 1; ++line) end = text.indexOf("\n", end + 1) >>> 0;
     marks[line] = 1;
   }
-  return marks;
 }
 
-/** Decompressing takes most of a search's time, so the next one reuses this many characters. */
-const maxKeptLength = 200e6;
-const keptTexts = new WeakMap<Trace, { texts: string[]; length: number }>();
-
-async function textOf(trace: Trace, chunk: number): Promise<string> {
-  const kept = keptTexts.get(trace) ?? { texts: [], length: 0 };
-  keptTexts.set(trace, kept);
-  if (kept.texts[chunk] !== undefined) return kept.texts[chunk];
-  const text = await trace.readChunk(chunk);
-  if ((kept.length += text.length) <= maxKeptLength) kept.texts[chunk] = text;
-  return text;
+/** The rows from `first` to before `end` that all of these have marked. */
+function markedByAll(all: Marks[], first: number, end: number): number[] {
+  const rows = [];
+  for (let row = first; row < end; ++row) {
+    let isMarked = 1;
+    for (let i = 0; i < all.length; ++i) isMarked &= all[i][row];
+    if (isMarked) rows.push(row);
+  }
+  return rows;
 }
 
 /** Yields the matching rows chunk by chunk, so that the caller can show partial results. */
 export async function* search(trace: Trace, query: Query): AsyncGenerator<{ rows: number[]; progress: number }> {
   const { records_per_chunk: size, chunks } = trace.header;
-  const conditions = [...fields.flatMap((field) => (query[field] ? [filters[field](trace, query[field])] : [])), ...query.words.map((word) => wordCondition(trace, word))];
-  conditions.sort((a, b) => Number(a.pattern !== undefined) - Number(b.pattern !== undefined)); // a chunk may need no text
+  const conditions = query.words.map((word) => wordCondition(trace, word));
+  for (const field of fields) if (query[field]) conditions.push(await filters[field](trace, query[field]));
+  const mayMatch = await Promise.all(conditions.map(async ({ text }) => (text ? trace.searchIndex.mayContain(text.literal) : [])));
   for (let chunk = 0; chunk < chunks; ++chunk) {
     const first = chunk * size;
-    let rows: number[] = [];
-    for (let row = first; row < Math.min(trace.count, first + size); ++row) rows.push(row);
-    for (const { inColumns, pattern } of conditions) {
-      const marks = pattern && rows.length > 0 ? linesWith(pattern, await textOf(trace, chunk), size) : undefined;
-      rows = rows.filter((row) => marks?.[row - first] === 1 || inColumns(row));
+    const decided = conditions.filter((_, i) => !mayMatch[i][chunk]);
+    let rows = markedByAll(decided.map(({ marks }) => marks), first, Math.min(trace.count, first + size));
+    for (const { marks, text } of conditions.filter((_, i) => mayMatch[i][chunk])) {
+      if (rows.some((row) => !marks[row])) markLines(text!.pattern, await trace.searchIndex.textOf(chunk), marks.subarray(first));
+      rows = rows.filter((row) => marks[row]);
     }
     yield { rows, progress: (chunk + 1) / chunks };
   }

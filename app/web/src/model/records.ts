@@ -1,6 +1,7 @@
 // The trace records as rows in chronological order, with their causal links.
 
 import type { Column, Header, Pack } from "./pack";
+import { SearchIndex } from "./search_index";
 import { lowerBound, upperBound } from "./sorted";
 
 export enum Kind {
@@ -83,10 +84,10 @@ export class Records {
   readonly first: number;
   readonly last: number;
   readonly networkTimes: Float64Array;
+  readonly searchIndex: SearchIndex;
 
   private readonly columns: Map<string, Column>;
-  /** The contents of a chunk's records as one text, without the cache. */
-  readonly readChunk: (n: number) => Promise<string>;
+  private readonly readChunk: (n: number) => Promise<string>;
   private readonly chunks = new Map<number, Promise<string[]>>();
   private readonly firstEffect: Int32Array;
   private readonly effects: Int32Array;
@@ -95,6 +96,7 @@ export class Records {
     this.header = pack.header;
     this.columns = pack.columns;
     this.readChunk = pack.chunk;
+    this.searchIndex = new SearchIndex(pack);
     this.replicas = pack.header.replicas.map((id) => this.nameOf(id));
     this.isForeign = pack.header.is_foreign;
     this.begin = breakTies(this.float64Column("begin"));
