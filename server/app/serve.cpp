@@ -304,8 +304,12 @@ void running_server::on_members_changed(std::vector<cluster::peer_info> members)
   for (const auto self = describe_self(); auto& member : members)
     if (member.id == self.id)
       member = {self.id, self.name, self.address.empty() ? member.address : self.address};
-  if (const auto error = update_directory([&](auto& files) { node_.on_members_changed(files, members); }))
-    host_.log(log_level::warning, "cannot save the peer list: " + *error);
+  if (arguments_.data_dir.empty())
+    return;
+  storage_.job_runner()([this, members = std::move(members)] {
+    if (const auto error = update_directory([&](auto& files) { node_.on_members_changed(files, members); }))
+      host_.log(log_level::warning, "cannot save the peer list: " + *error);
+  });
 }
 
 void running_server::on_data_loss(replica_id member, const std::string& evidence) {

@@ -29,6 +29,7 @@ tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, call
       callbacks_(std::move(handlers)), resolver_(io, std::move(lookup)), seed_timer_(io) {}
 
 tcp_transport::~tcp_transport() {
+  on_overrides_changed_ = nullptr; // its storage may be gone
   listeners_.clear();
   shards_.reset();
   contacts_.clear();

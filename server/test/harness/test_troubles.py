@@ -29,6 +29,20 @@ def start(cluster, *arguments, size=None):
     return group, disks
 
 
+def test_a_follower_whose_disk_hangs_answers_after_a_member_has_joined(cluster):
+    """It then writes its list of peers."""
+    group, disks = start(cluster)
+    follower = group[1]
+    cluster.wait("the list of peers", (follower.data / "peers").exists)
+    disks[1].set(sync_ms=3_600_000)
+    [joiner] = cluster.add_group("a", numbers=[4])
+    joiner.group = group
+    joiner.arguments += ["--advertise-peer", joiner.peer_address]
+    joiner.start()
+    cluster.wait("the follower to list the new member", lambda: any(joiner.name in line for line in follower.members()))
+    assert follower.call("PING") == "PONG"
+
+
 def is_saving(node):
     return node.info("rdb_bgsave_in_progress") == "1"
 
