@@ -35,7 +35,7 @@ node_runtime::node_runtime(node_runtime_setup setup, disk::file_system& files, n
 
 void node_runtime::start() {
   if (founding_.is_done()) {
-    start_actors();
+    start_actors(open_log());
   } else {
     const bool is_alone = setup_.identity.listed.size() == 1;
     may_found_at_ = host_.now() + (is_alone ? duration::zero() : setup_.founding_delay);
@@ -119,10 +119,11 @@ void node_runtime::submit(std::vector<submission> requests) {
     tell(actors_->handles().router, submitted{std::move(requests)});
 }
 
-void node_runtime::expire_early_requests() {
+void node_runtime::expire_early_requests(const std::string& disk_problem) {
+  const auto& reason = disk_problem.empty() ? founding_status_.problem : disk_problem;
   for (; !early_requests_.empty() && early_requests_.front().deadline <= host_.now();
        early_requests_.pop_front())
-    early_requests_.front().caller->answer({outcome::no_effect, "timed out: " + founding_status_.problem});
+    early_requests_.front().caller->answer({outcome::no_effect, "timed out: " + reason});
 }
 
 // ---- from the connections
@@ -208,22 +209,20 @@ void node_runtime::send_founding_requests() {
 }
 
 void node_runtime::advance_founding() {
-  const auto advance = [this] {
-    bool has_advanced = false;
-    host_.await_disk(
-        [&, may_found = host_.now() >= may_found_at_] { has_advanced = founding_.advance(may_found); });
-    return has_advanced;
-  };
-  while (advance())
+  while (founding_.advance(host_.now() >= may_found_at_)) {
+    host_.await_disk([this] { founding_.store_step(); });
     if (!founding_.is_done())
       send_founding_requests();
+  }
   if (!founding_.is_done())
     return;
   const auto& outcome = founding_.outcome();
   setup_.host.log(log_level::info, fmt::format("{} the cluster {}, with the id {}",
                                                founding_.has_joined() ? "joined" : "founded",
                                                outcome.cluster_name, to_string(outcome.self)));
-  start_actors();
+  storage* log = nullptr;
+  host_.await_disk([&] { log = &open_log(); });
+  start_actors(*log);
 }
 
 void node_runtime::publish_founding_status() {
@@ -237,13 +236,14 @@ void node_runtime::publish_founding_status() {
     host_.on_status(next);
 }
 
-void node_runtime::start_actors() {
+storage& node_runtime::open_log() {
+  auto& log = host_.open_log(founding_.log_identity());
+  founding_.on_log_created();
+  return log;
+}
+
+void node_runtime::start_actors(storage& log) {
   const auto identity = founding_.log_identity();
-  storage* log = nullptr;
-  host_.await_disk([&] {
-    log = &host_.open_log(identity);
-    founding_.on_log_created();
-  });
   setup_.host.recorder = host_.open_trace(identity);
   setup_.host.self = self_ = identity.self;
   initial_state_->set_founders(founding_.outcome().founders);
@@ -262,7 +262,7 @@ void node_runtime::start_actors() {
       .state = std::move(initial_state_),
       .peers = peers_,
       .directory = founding_,
-      .disk = *log,
+      .disk = log,
       .application = host_,
       .has_room_for_replies = [this] { return host_.has_room_for_replies(); },
       .host = setup_.host,

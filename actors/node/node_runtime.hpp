@@ -81,7 +81,7 @@ class node_runtime final : connection_listener {
   /// Passes on accepted requests, in the order of their tickets.
   void submit(std::vector<submission> requests);
   /// Answers the requests that have timed out before the node had an id.
-  void expire_early_requests();
+  void expire_early_requests(const std::string& disk_problem = {});
 
   peer_connections& peers() { return peers_; }
   /// Null until the directory has an id.
@@ -111,7 +111,8 @@ class node_runtime final : connection_listener {
   void send_founding_requests();
   void advance_founding();
   void publish_founding_status();
-  void start_actors();
+  storage& open_log();
+  void start_actors(storage& log);
 
   node_runtime_setup setup_;
   replica_id self_ = no_replica;

@@ -81,7 +81,7 @@ class HungDisk(unittest.TestCase):
         for node in others:
             node.start()
         victim.await_problem(HUNG)
-        self.assertRegex(victim.ask("TOTAL", seconds=30), "^no_effect timed out")
+        self.assertRegex(victim.ask("TOTAL", seconds=30), f"^no_effect timed out: {HUNG}")
 
         victim.ask("trouble sync 0")
         await_leader([victim, *others])

@@ -140,9 +140,7 @@ void founding::on_member_seen(const endpoint& member) {
     bootstrapper_.on_member_seen(member);
 }
 
-bool founding::advance(bool may_found) {
-  if (!bootstrapper_.advance(may_found))
-    return false;
+void founding::store_step() {
   file_.bootstrap = bootstrapper_.state();
   if (auto& result = file_.bootstrap.outcome; result && result->founders.empty()) {
     file_.joined_at = {identity_.self().address};
@@ -152,7 +150,6 @@ bool founding::advance(bool may_found) {
   }
   disk::write_metadata(files_, file_);
   check_address();
-  return true;
 }
 
 disk::log_identity founding::log_identity() const {

@@ -70,10 +70,11 @@ class founding {
   void on_unreachable(const endpoint& contact, std::string reason);
   /// A member of some cluster has connected. This node then founds none.
   void on_member_seen(const endpoint& member);
-  /// Returns whether the node has made a step, which the peers should learn of.
+  /// Returns whether the node has made a step. Then call `store_step` next, and let the peers learn of it.
   /// @param may_found  false while unlisted members still get time to connect
+  bool advance(bool may_found) { return bootstrapper_.advance(may_found); }
   /// @throws disk::disk_error
-  bool advance(bool may_found);
+  void store_step();
   cluster::bootstrap_response respond(const cluster::bootstrap_request& request) const {
     return bootstrapper_.respond(request);
   }

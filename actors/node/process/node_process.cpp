@@ -122,11 +122,12 @@ void node::process::await_disk(const std::function<void()>& job) {
   auto done = std::async(job);
   auto hung_at = now() + actors::health_monitor::max_delay;
   while (done.wait_for(retry_interval) == std::future_status::timeout) {
-    take_submissions();
-    parts_->runtime->expire_early_requests();
     if (const std::lock_guard lock(mutex_); now() < shortage_until_)
       hung_at = now() + actors::health_monitor::max_delay;
-    report(now() < hung_at ? "" : actors::describe_hung_disk());
+    const auto problem = now() < hung_at ? "" : actors::describe_hung_disk();
+    report(problem);
+    take_submissions();
+    parts_->runtime->expire_early_requests(problem);
   }
   report("");
   done.get();
