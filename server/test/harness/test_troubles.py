@@ -40,7 +40,7 @@ def test_a_follower_whose_disk_hangs_answers_after_a_member_has_joined(cluster):
     joiner.arguments += ["--advertise-peer", joiner.peer_address]
     joiner.start()
     cluster.wait("the follower to list the new member", lambda: any(joiner.name in line for line in follower.members()))
-    assert follower.call("PING") == "PONG"
+    assert follower.call("PING") == b"PONG"
 
 
 def is_saving(node):
