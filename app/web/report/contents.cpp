@@ -16,7 +16,7 @@ namespace troupe::web {
 
 namespace {
 
-/// The rows of one chunk that have each value of a filter of the search.
+/// For one field of the search, such as `term`: the rows of a chunk that have each value.
 class tag_rows {
  public:
   void add(std::string_view value, std::size_t row) {
@@ -26,9 +26,9 @@ class tag_rows {
       rows.push_back(row);
   }
 
-  void append_to(std::map<std::string, column>& columns, std::string_view filter) const {
+  void append_to(std::map<std::string, column>& columns, std::string_view field) const {
     for (const auto& [value, rows] : rows_) {
-      const auto tag = fmt::format("{}:{}", filter, value);
+      const auto tag = fmt::format("{}:{}", field, value);
       auto& target = columns.try_emplace(tag, tag).first->second;
       for (const auto row : rows)
         target.add(static_cast<std::int64_t>(row));
@@ -47,7 +47,7 @@ struct chunk {
 /// Calls `visit` with the rest of the text after each occurrence of the prefix.
 template <class Visitor>
 void for_each_after(std::string_view prefix, std::string_view text, const Visitor& visit) {
-  // `find` would stop at every quote.
+  // Faster than `find`, which stops at every quote.
   while (const auto* const found =
              static_cast<const char*>(::memmem(text.data(), text.size(), prefix.data(), prefix.size()))) {
     text = {found + prefix.size(), text.data() + text.size()};
@@ -70,7 +70,7 @@ std::string make_filter(std::string_view text, std::size_t bytes) {
   constexpr std::uint32_t lower_case = 0x2020'2020, multiplier = 0x9e37'79b1;
   constexpr unsigned hash_bits = 22;
   const auto bits = std::min<std::uint64_t>(8 * bytes, 1U << hash_bits);
-  std::vector<std::uint8_t> is_set(bits); // a byte can be set without being read
+  std::vector<std::uint8_t> is_set(bits); // faster than bits: a byte can be set without being read
   const std::span slots(is_set);
   std::uint32_t gram = 0;
   for (std::size_t at = 0; at + sizeof gram <= text.size(); ++at) {
@@ -109,7 +109,7 @@ chunk format_chunk(const trace::timeline& timeline, std::size_t number) {
     text += '\n';
   }
   result.script = format_script(fmt::format("contents-{}", number), text);
-  // The compressed size tells how many 4-grams differ. This sets about a third of the bits.
+  // The compressed size estimates how many 4-grams differ. This sets a fifth to a half of the bits.
   result.filter = make_filter(text, result.script.size() / 10);
   return result;
 }

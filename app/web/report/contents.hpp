@@ -18,10 +18,11 @@ struct contents {
   /// between them. A decision is a sentence, after the names of its act and its reason. Compact JSON contains
   /// no tabs or newlines, and the page replaces ids with names.
   std::vector<std::string> chunks;
-  /// For what all chunks have: a column of rows for each tag, such as `term:3`, `client:C001` or
-  /// `type:commits`.
+  /// A column of rows for each tag, such as `term:3`, `client:C001` or `type:commits`. A Bloom filter would
+  /// not help with these, because most chunks have them.
   std::string tags;
-  /// For what few chunks have: a Bloom filter of each one's 4-grams, after its size in bytes.
+  /// A Bloom filter of each chunk's 4-grams, with which a search skips chunks. Each follows its own size
+  /// (u32).
   std::string filters;
 };
 

@@ -67,6 +67,11 @@ test("a search for one request decompresses only the chunks that have it", async
   assert.ok(inflatedChunks() <= chunks.size);
 });
 
+test("a search of a trace without records ends with no match", async () => {
+  const { trace } = await open(writeReport("no-records", {}, []));
+  assert.deepEqual((await search(trace, parseQuery("word")).next()).value, { rows: [], progress: 1 });
+});
+
 test("keys and clients may have quotes, backslashes and letters beyond ASCII", async () => {
   const names = ['a"b', "tail\\", "Größe-ÉTÉ-1", "ключ", "[x]{y}@`z", "😀😀😀😀"];
   const records = names.map((name, i) => ({

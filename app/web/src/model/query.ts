@@ -159,6 +159,7 @@ export async function* search(trace: Trace, query: Query): AsyncGenerator<{ rows
   const conditions = query.words.map((word) => wordCondition(trace, word));
   for (const field of fields) if (query[field]) conditions.push(await filters[field](trace, query[field]));
   const mayMatch = await Promise.all(conditions.map(async ({ text }) => (text ? trace.searchIndex.mayContain(text.literal) : [])));
+  if (chunks === 0) yield { rows: [], progress: 1 };
   for (let chunk = 0; chunk < chunks; ++chunk) {
     const first = chunk * size;
     const decided = conditions.filter((_, i) => !mayMatch[i][chunk]);

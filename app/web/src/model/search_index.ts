@@ -7,7 +7,7 @@ import { readColumns, sizedBytes, type Column, type Pack } from "./pack";
 const maxKeptLength = 200e6;
 const hashBits = 22;
 
-/** The hashes of the 4-grams of a text, as `make_filter` has them. Only ASCII has the same 4-grams in any case. */
+/** The hashes of the 4-grams of a text, as `make_filter` has them. Skips those beyond ASCII, whose case it cannot fold. */
 function hashesOf(text: string): number[] {
   const hashes = [];
   for (const run of text.match(/[ -~]{4,}/g) ?? [])
