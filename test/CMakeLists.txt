@@ -97,7 +97,7 @@ if(TARGET troupe_node)
   target_link_libraries(tally_node PRIVATE troupe_node troupe_options)
   target_compile_options(tally_node PRIVATE $<$<CONFIG:Release>:-O1>)
   troupe_precompile(tally_node)
-  foreach(case lag_of_a_lone_node lag_of_a_follower lag_of_a_leader founding)
+  foreach(case lag_of_a_lone_node lag_of_a_follower lag_of_a_leader founding wrong_date)
     add_test(NAME "node: a hung disk: ${case}"
       COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/node/hung_disk_test.py $<TARGET_FILE:tally_node> HungDisk.test_${case})
   endforeach()

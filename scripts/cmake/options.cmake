@@ -50,6 +50,14 @@ if(CMAKE_UNITY_BUILD)
   # Unity builds report shadowing between unrelated files. The other presets keep the warning.
   target_compile_options(troupe_options INTERFACE -Wno-shadow)
 endif()
+# conda-forge's libstdc++ is configured for a glibc that lacks this function. Its condition variables then time out by the
+# wall clock, so setting that back would keep a loop's deputy, among others, asleep for as long.
+include(CheckCXXSymbolExists)
+check_cxx_symbol_exists(pthread_cond_clockwait pthread.h TROUPE_HAS_COND_CLOCKWAIT)
+if(TROUPE_HAS_COND_CLOCKWAIT)
+  target_compile_definitions(troupe_options INTERFACE _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
+endif()
+
 if(TROUPE_SANITIZE)
   # null and vptr trigger in CAF's headers. The other three account for a third of the generated code and find little:
   # pointers are cast only to bytes and sockaddr, and ASan detects out-of-bounds accesses.

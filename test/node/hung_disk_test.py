@@ -19,8 +19,9 @@ HUNG = "a write to the disk has not finished"
 class HungDisk(unittest.TestCase):
     program = ""
 
-    def make_cluster(self, size):
-        self.work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="troupe-hung-disk-")))
+    def make_cluster(self, size, parent=None):
+        directory = tempfile.TemporaryDirectory(prefix="troupe-hung-disk-", dir=parent)
+        self.work = pathlib.Path(self.enterContext(directory))
         addresses = {name: self.reserve_address() for name in "abcde"[:size]}
         nodes = make_nodes(self.program, addresses, self.work, self.work)
         for node in nodes:
@@ -73,6 +74,15 @@ class HungDisk(unittest.TestCase):
 
     def test_lag_of_a_leader(self):
         self.hang_in_clock_lag(5, leads=True)
+
+    def test_wrong_date(self):
+        """A date that is ahead of the kernel's acts like a clock that is set back during each timed wait."""
+        [node] = self.make_cluster(1, "/dev/shm")  # Raft's thread syncs the log itself only if that is quick
+        node.start(date=24 * HOUR)
+        node.ask("run 100 1")
+        node.ask(f"trouble sync {HOUR}")
+        node.ask("burst 1 1")
+        node.await_problem(HUNG)
 
     def test_founding(self):
         victim, *others = self.make_cluster(3)
