@@ -227,6 +227,10 @@ void print_reply_paths(const trace::timeline& timeline, const trace::request& as
   }
 }
 
+std::string format_command(const trace::request& asked) {
+  return printable(fmt::to_string(fmt::join(asked.command, " ")), max_description_bytes);
+}
+
 /// Says how long the request has taken, and why.
 void print_answer(const trace::timeline& timeline, const trace::delay_finder& finder,
                   const trace::request& asked) {
@@ -312,6 +316,8 @@ bool explain_request(const trace::timeline& timeline, const trace::delay_finder&
     print_answer(timeline, finder, *asked);
   else
     print_last_seen(timeline, related, asked);
+  if (asked && !asked->command.empty())
+    app::print("its command: {}\n", format_command(*asked));
   print_leadership_changes(timeline, related);
   if (has_succeeded && timeline.has_actors() && !options.is_verbose) {
     app::print("--verbose lists its {} events\n", related.size());
@@ -344,8 +350,7 @@ exit_status explain(const explain_options& options) {
     if (found.size() > 1) {
       app::print("{} clients sent a request {}; choose one with:\n", found.size(), options.id);
       for (const auto* const asked : found)
-        app::print("  --client {}  {}\n", shell_word(std::string(asked->client)),
-                   printable(fmt::to_string(fmt::join(asked->command, " ")), max_description_bytes));
+        app::print("  --client {}  {}\n", shell_word(asked->client), format_command(*asked));
       return bad_input;
     }
     if (explain_request(timeline, finder.get(), found.empty() ? nullptr : found.front(), options))

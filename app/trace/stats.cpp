@@ -4,6 +4,7 @@
 #include "app/print.hpp"
 #include "app/trace/command.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/observed_run.hpp"
 #include "testkit/trace/parallel.hpp"
@@ -52,11 +53,11 @@ struct latency_stats {
   std::map<std::string, distribution> stages;
   distribution total;
   /// The request that has taken longest.
-  std::string slowest_client, slowest_mid;
+  std::string slowest_client, slowest_mid, slowest_name;
   std::optional<trace::delay> slowest_cause;
   std::size_t failures = 0;
   /// The failed request that has taken longest.
-  std::string failed_mid;
+  std::string failed_name;
   std::int64_t failed_ns = -1;
 };
 
@@ -152,6 +153,16 @@ void add_observations(trace_stats& stats, const trace::observed_run& run) {
         {claim.first->begin, claim.last->begin, claim.replica, claim.term.value_or(0)});
 }
 
+/// The MID, and the client too if `explain` needs it.
+std::string name_of(const trace::request& asked, const trace::request_list& requests) {
+  const auto& mid = asked.decisive().mid;
+  const bool is_shared = std::ranges::any_of(requests.all(), [&](const trace::request& other) {
+    return other.client != asked.client && std::ranges::contains(other.attempts, mid, &trace::attempt::mid);
+  });
+  return is_shared ? fmt::format("{} (--client {})", printable(mid), shell_word(asked.client))
+                   : printable(mid);
+}
+
 latency_stats measure_latencies(const trace::timeline& timeline) {
   constexpr std::size_t batch = 500;
   auto pending_finder = trace::in_background([&] { return trace::delay_finder(timeline); });
@@ -170,25 +181,29 @@ latency_stats measure_latencies(const trace::timeline& timeline) {
       }
   });
   latency_stats latency;
+  const trace::request* slowest_failed = nullptr;
   for (std::size_t i = 0; i < all.size(); ++i) {
     if (is_counted(all[i]))
       latency.total.samples.push_back(all[i].latency());
     if (all[i].has_timed_failure() && !all[i].is_internal) {
       ++latency.failures;
       if (all[i].latency() > latency.failed_ns) {
-        latency.failed_mid = all[i].decisive().mid;
+        slowest_failed = &all[i];
         latency.failed_ns = all[i].latency();
       }
     }
     for (const auto& [stage, ns] : spent[i])
       latency.stages[std::string(stage)].samples.push_back(ns);
   }
+  if (slowest_failed)
+    latency.failed_name = name_of(*slowest_failed, requests);
   std::ranges::sort(latency.total.samples);
   for (auto& [name, stage] : latency.stages)
     std::ranges::sort(stage.samples);
   if (const auto* const slowest = requests.slowest()) {
     latency.slowest_client = slowest->client;
     latency.slowest_mid = slowest->decisive().mid;
+    latency.slowest_name = name_of(*slowest, requests);
     if (const auto delays = finder.explain(*slowest, 1); !delays.empty())
       latency.slowest_cause = delays.front();
   }
@@ -263,7 +278,7 @@ void print_latencies(const latency_stats& latency) {
     print_distribution(name, stage);
   print_distribution("all", latency.total);
   const auto& cause = latency.slowest_cause;
-  app::print("  the slowest was {}{}\n", printable(latency.slowest_mid),
+  app::print("  the slowest was {}{}\n", latency.slowest_name,
              cause ? fmt::format(", with {} for this: {}", format_duration(cause->ns), cause->text) : "");
 }
 
@@ -272,7 +287,7 @@ void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
     print_latencies(stats.latency);
   if (const auto& latency = stats.latency; latency.failures > 0)
     app::print("failed requests: {}; the slowest of them was {}, with {}\n", latency.failures,
-               latency.failed_mid, format_duration(latency.failed_ns));
+               latency.failed_name, format_duration(latency.failed_ns));
   app::print("elections: {}\n", stats.elections);
   for (const auto& period : stats.leader_periods) {
     const auto id = parse_replica_id(period.leader);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 #include <map>
 #include <set>
 #include <unistd.h>
@@ -158,6 +159,38 @@ TEST_CASE("tools: stats and explain say how long a request took to fail") {
   CHECK_MESSAGE(stats.find("failed requests: 1; the slowest of them was m, with 10") != stats.npos, stats);
   const auto explained = run_process(dir, {TROUPE_TRACE, "explain", "m", "a.jsonl"}).out;
   CHECK_MESSAGE(explained.find("and failed after 10") != explained.npos, explained);
+}
+
+TEST_CASE("tools: stats names the client if explain needs it, and explain names the command") {
+  std::string trace = R"({"event":"header","format":4,"mode":"real","replica":"0000"})"
+                      "\n";
+  int id = 0;
+  const auto add = [&](const char* client, const char* mid, const char* reply, int seconds) {
+    trace += fmt::format(
+        R"({{"event":"message","id":{0},"replica":"0000","from":"network","to":"router","type":"client_request","content":{{"id":{{"client":"{2}","MID":"{3}"}},"command":["GET","{2}"]}},"sent":{5}000000000,"begin":{5}000000000,"end":{5}000000000}}
+{{"event":"message","id":{1},"cause":{0},"replica":"0000","from":"router","to":"network","type":"send_reply","content":{{"reply":{{"type":"{4}","id":{{"client":"{2}","MID":"{3}"}}}}}},"sent":{6}000000000,"begin":{6}000000000,"end":{6}000000000}}
+)",
+        id + 1, id + 2, client, mid, reply, 10 * id + 1, 10 * id + 1 + seconds);
+    id += 2;
+  };
+  const temp_directory dir;
+  const auto check_tool = [&](std::vector<std::string> arguments, std::string_view expected) {
+    dir.write("a.jsonl", trace);
+    arguments.insert(arguments.begin(), TROUPE_TRACE);
+    arguments.emplace_back("a.jsonl");
+    const auto out = run_process(dir, arguments).out;
+    CHECK_MESSAGE(out.contains(expected), out);
+  };
+  add("C001", "m", "client_ok", 2);
+  add("C001", "n", "client_fail", 3);
+  check_tool({"stats"}, "the slowest was m, with ");
+  check_tool({"stats"}, "the slowest of them was n, with 3");
+  add("C002", "m", "client_ok", 1);
+  add("C002", "n", "client_ok", 1);
+  check_tool({"stats"}, "the slowest was m (--client C001), with ");
+  check_tool({"stats"}, "the slowest of them was n (--client C001), with 3");
+  check_tool({"explain", "m", "--client", "C001"}, "its command: GET C001\n");
+  check_tool({"explain", "n", "--client", "C001"}, "its command: GET C001\n");
 }
 
 TEST_CASE("tools: write errors are reported and inputs are never overwritten") {

@@ -12,6 +12,7 @@
 #include <fstream>
 #include <iterator>
 #include <list>
+#include <regex>
 #include <thread>
 
 namespace troupe::test::app_cluster_test {
@@ -416,6 +417,14 @@ TEST_CASE("cluster: explain tells a request from an event and from another clien
   CHECK(chosen.status == 0);
   CHECK(chosen.output.find("causal path to") == chosen.output.rfind("causal path to"));
   CHECK(chosen.contains("related events:"));
+  const auto stats =
+      run_shell_command(fmt::format("'{}' stats {}/trace-0001.jsonl", TROUPE_TRACE, node.data_dir())).output;
+  std::smatch slowest;
+  REQUIRE_MESSAGE(std::regex_search(stats, slowest, std::regex(R"(slowest was (\d+) \((--client .*?)\))")),
+                  stats);
+  const auto explained = explain(slowest.format("$1 $2"));
+  CHECK(explained.status == 0);
+  CHECK(explained.contains("its command: SET "));
 }
 
 TEST_CASE("cluster: a password reaches no file, and protects a node that restarts without a quorum") {
