@@ -378,6 +378,17 @@ TEST_CASE("the summary is short, and names the line that clears a winner's vote"
   CHECK(contains(result.out, "Not exercised"));
 }
 
+TEST_CASE("the replay of a run says only with --verbose why each other rule was not exercised") {
+  const temp_directory dir;
+  const auto replica = link_replica(dir, "variant.py", "double-vote");
+  const auto replay = diagnose(dir, replica, {"--only", "rival-candidates"});
+  CHECK(contains(replay.out, "1. Violation: double-vote"));
+  CHECK(contains(replay.out, "Not exercised: "));
+  CHECK_FALSE(contains(replay.out, "Not exercised, because"));
+  CHECK(contains(diagnose(dir, replica, {"--only", "rival-candidates", "--verbose"}).out,
+                 "Not exercised, because"));
+}
+
 TEST_CASE("a run has one page, and the next diagnosis removes only that") {
   const temp_directory dir;
   const auto first = diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4"});

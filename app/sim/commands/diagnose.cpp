@@ -21,7 +21,10 @@ int diagnose(const diagnose_options& opts) {
   const auto report = run_diagnosis(opts, guard, stop.descriptor());
   auto* const out = opts.json == "-" ? stderr : stdout;
   const bool colour = use_colour(fileno(out));
-  app::print(out, "{}", app::lines{format_text(report, opts.verbose || !opts.only.empty(), colour), colour});
+  const auto detail = opts.verbose        ? text_detail::coverage
+                      : opts.only.empty() ? text_detail::summary
+                                          : text_detail::evidence;
+  app::print(out, "{}", app::lines{format_text(report, detail, colour), colour});
   if (!opts.json.empty())
     app::write_file(opts.json, format_json(report));
   if (report.end == diagnosis_report::ending::interrupted)
@@ -59,7 +62,9 @@ void add_diagnose_command(CLI::App& app, int& status) {
       ->type_name("RUN")
       ->delimiter(',')
       ->transform(CLI::IsMember(names, CLI::ignore_case).description("NAME"));
-  command->add_flag("--verbose", opts->verbose, "Print the evidence and the source lines of each finding");
+  command->add_flag(
+      "--verbose", opts->verbose,
+      "Print the evidence and the source lines of each finding, and why rules were not exercised");
   command
       ->add_option("--time-limit", opts->time_limit_s, "End after about this time, and report what has run")
       ->check(app::seconds_validator(0.001, app::max_run_seconds));

@@ -103,8 +103,12 @@ std::string list_steps(const diagnosis_report::run& run);
 std::string list_protocol(const diagnosis_report& report);
 std::vector<std::string> describe_coverage(const diagnosis_report& report, bool is_verbose);
 
-/// The summary. If `is_verbose`, the evidence comes before it.
-std::string format_text(const diagnosis_report& report, bool is_verbose, bool colour);
+enum class text_detail : std::uint8_t {
+  summary,
+  evidence, ///< also the evidence, which comes before the summary
+  coverage, ///< also why each rule was not exercised
+};
+std::string format_text(const diagnosis_report& report, text_detail detail, bool colour);
 /// A page without scripts, which links to the runs' pages in its own directory.
 std::string format_page(const diagnosis_report& report);
 /// See docs/reference/simulator.md.

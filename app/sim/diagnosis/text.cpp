@@ -434,13 +434,14 @@ std::vector<std::string> describe_coverage(const diagnosis_report& report, bool 
   return texts;
 }
 
-std::string format_text(const diagnosis_report& report, bool is_verbose, bool colour) {
+std::string format_text(const diagnosis_report& report, text_detail detail, bool colour) {
+  const bool has_evidence = detail != text_detail::summary;
   auto text = paragraph(fmt::format("{}: {}", report.replica, describe_outcome(report)), 0);
   if (report.runs.empty())
     return text + report.start_failure;
   if (!report.milestones.empty())
     text += '\n' + paragraphs(describe_milestones(report));
-  auto footer = '\n' + paragraphs(describe_coverage(report, is_verbose));
+  auto footer = '\n' + paragraphs(describe_coverage(report, detail == text_detail::coverage));
   if (!report.page.empty())
     footer += fmt::format("Evidence and source: {}\n", report.page);
   if (!report.findings.empty() || report.has_violation_or_failure())
@@ -448,11 +449,11 @@ std::string format_text(const diagnosis_report& report, bool is_verbose, bool co
         "To replay a run with its evidence, which replaces that page, add: --seed {} --only RUN\n",
         report.seed);
   constexpr std::ptrdiff_t max_lines = 70;
-  text +=
-      summarize_within(report, is_verbose ? PTRDIFF_MAX : max_lines - std::ranges::count(text + footer, '\n'),
-                       colour) +
-      footer;
-  return is_verbose ? format_evidence(report, colour) + text : text;
+  text += summarize_within(report,
+                           has_evidence ? PTRDIFF_MAX : max_lines - std::ranges::count(text + footer, '\n'),
+                           colour) +
+          footer;
+  return has_evidence ? format_evidence(report, colour) + text : text;
 }
 
 } // namespace troupe::sim

@@ -185,12 +185,13 @@ std::optional<likely_cause> explain_fates(const checked_run& run, const operatio
   if (!fate.symptom || 3 * requests.size() < unanswered.size())
     return std::nullopt;
   const auto& example = requests.front()->attempts.back().request;
-  likely_cause cause{{*fate.symptom,
-                      example.to,
-                      fmt::format("Of {} without an `ok`, {} {} {}.", count_of(unanswered.size(), "request"),
-                                  requests.size(), requests.size() == 1 ? "was" : "were", fate.text),
-                      {handling(example, "gets one of them")}},
-                     suspects_for(*fate.symptom)};
+  likely_cause cause{
+      {*fate.symptom,
+       example.to,
+       fmt::format("Of {} that held up the run, {} {} {}.", count_of(unanswered.size(), "request"),
+                   requests.size(), requests.size() == 1 ? "was" : "were", fate.text),
+       {handling(example, "gets one of them")}},
+      suspects_for(*fate.symptom)};
   cause.symptom.remedy = fate.remedy;
   return cause;
 }
