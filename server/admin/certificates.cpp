@@ -170,9 +170,9 @@ int make_certificates(const certificates_arguments& arguments) {
   for (const auto& name : arguments.names)
     write(issue_certificate(name, &ca), net::certificate_files(arguments.directory, name));
   app::print(
-      "For peers, copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n"
-      "For clients (--tls-cert and --tls-key), use another directory than for peers, and so another CA: "
-      "any certificate of the peers' CA can join the cluster.\n",
+      "Wrote NAME.pem and NAME.key for each name into {}. Copy them and ca.pem to that name's machine.\n"
+      "Use this directory either for peers (--peer-certs) or for clients (--tls-cert, --tls-key, --tls-ca), "
+      "but never for both: any certificate of the peers' CA can join the cluster.\n",
       arguments.directory);
   return 0;
 }

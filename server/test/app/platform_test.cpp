@@ -147,7 +147,7 @@ TEST_CASE("platform: certificates and their new directories are synced") {
   for (const auto* path : {"\n", "/a\n", "/a/b/ca.key", "/a/b/ca.pem", "/a/b/alpha.key"})
     CHECK(result.contains("synced " + home.path() + path));
   CHECK(was_synced_last(result, home / "a/b"));
-  CHECK(result.contains("use another directory than for peers"));
+  CHECK(result.contains("never for both"));
 }
 
 TEST_CASE("platform: a private key never goes into a file that another user may have opened") {
