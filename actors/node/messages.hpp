@@ -69,6 +69,7 @@ struct node_conditions {
   bool is_time_settled = false; ///< the log time will not jump any more
   bool can_commit = true;       ///< a majority has room on its disks, and no commit is overdue
   bool is_disk_full = false;
+  bool holds_writes = false;              ///< see `node_view::holds_writes`
   bool is_replay_compared = false;        ///< until then, only stale reads may begin
   std::string conflict = {};              ///< why no request may begin; see `admission::describe_conflict`
   std::vector<replica_id> reachable = {}; ///< see `admission::reachable_members`

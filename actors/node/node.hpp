@@ -243,12 +243,13 @@ loaded_state load_backup(const std::filesystem::path& file, std::string_view app
                          const state_machine_factory& make_state);
 
 /// Writes the directory of the first member of a new cluster, which has this state. Then create a `node` with
-/// the same options, and start the other members with empty directories.
+/// the same options, and start the other members with empty directories. Writes wait until they have joined.
 ///
-/// Call it for exactly one member, after the old cluster has stopped. No member of that cluster can take part
-/// in the new one. The index and the term continue from those of `state`, and the time does not go back. If
-/// the call fails or is interrupted, it leaves the directory empty, or such that no node starts on it. Repeat
-/// it before you start any member, because members with empty directories found a cluster without the data.
+/// Call it once, for exactly one member, after the old cluster has stopped. No member of that cluster can
+/// take part in the new one. The index and the term continue from those of `state`, and the time does not go
+/// back. If the call fails or is interrupted, it leaves the directory empty, or such that no node starts on
+/// it. Repeat it before you start any member, because members with empty directories found a cluster without
+/// the data.
 /// @throws std::invalid_argument if an option is invalid, if `version` is below the state's, or if
 /// `make_state` cannot load the state
 /// @throws std::runtime_error if the directory is not empty, or cannot be written

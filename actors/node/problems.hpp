@@ -15,6 +15,11 @@ inline constexpr std::string_view replies_differ = "this node's replies differ f
 inline constexpr std::string_view program_is_older = "this program is older than its cluster";
 inline constexpr std::string_view no_majority_agrees = "no majority of the members has had the same replies";
 
+/// See `node_view::holds_writes`.
+inline constexpr std::string_view restore_is_unshared =
+    "the restored data is on one disk only, so writes wait until the other members have joined with empty "
+    "directories. To do without them, restart this node with an initial_cluster that lists only itself";
+
 /// Says which entries are meant.
 inline std::string in_entries(std::string_view problem, log_index after, log_index last) {
   return fmt::format("{}, between the indexes {} and {} of the log", problem, after.value + 1, last.value);

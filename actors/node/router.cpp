@@ -1,5 +1,6 @@
 #include "actors/node/router.hpp"
 
+#include "actors/node/problems.hpp"
 #include "protocol/invariant.hpp"
 #include "protocol/node_entries.hpp"
 #include "protocol/overloaded.hpp"
@@ -125,7 +126,7 @@ void node_router::after_message() {
   }
   const bool may_begin =
       conditions_.is_replay_compared && conditions_.conflict.empty() && settings_.has_room_for_replies();
-  poll_writes(may_begin);
+  poll_writes(may_begin && !conditions_.holds_writes);
   poll_reads(reads_, may_begin);
   poll_reads(stale_reads_, true);
   pass_requests_to_raft();
@@ -175,6 +176,9 @@ void node_router::poll_writes(bool may_begin) {
       forwarder_.poll({now(), may_begin, commit_, {actors_->gauge.applied.load(std::memory_order_relaxed)}});
   for (auto& request : due.requests)
     send_to(raft_.leader, std::move(request));
+  if (conditions_.holds_writes)
+    for (auto& failure : due.failures)
+      failure.result.value = fmt::format("timed out: {}", restore_is_unshared);
   give_up(due.failures);
 }
 
@@ -222,7 +226,8 @@ void node_router::pass_requests_to_raft() {
   batch.requests.reserve(writes_.size());
   for (auto& [origin, write] : writes_) {
     const write_rejected rejection{write.sequence->session, write.sequence->number};
-    if (raft_.leader != host_.self) { // Raft might lead by the time that it gets the write
+    // Raft might lead by the time that it gets the write. A learner does not know that writes are held.
+    if (raft_.leader != host_.self || conditions_.holds_writes) {
       reject({origin, rejection});
       continue;
     }

@@ -217,6 +217,54 @@ TEST_CASE_FIXTURE(operated,
   CHECK(add(2) == "2");
 }
 
+TEST_CASE_FIXTURE(operated, "node: a restored cluster acknowledges no write that only one disk has") {
+  back_up_and_stop();
+  for (std::size_t n = 0; n < size; ++n)
+    wipe(n);
+  restore(options_of(0), load());
+  adjust = [](node_options& options) { options.timeout = 1s; };
+  start(0);
+  leader();
+  CHECK(execute(0, {"ADD", "early", "1"}).starts_with("no_effect: timed out: the restored data is on one"));
+
+  adjust = {};
+  nodes[0].reset();
+  start(0);
+  start(1);
+  leader();
+  auto at_voter = nodes[0]->submit({"ADD", "a", "1"}), at_learner = nodes[1]->submit({"ADD", "b", "1"});
+  CHECK(execute(0, {"TOTAL"}) == "1");
+  CHECK(execute(1, {"TOTAL"}) == "1");
+  CHECK((!is_ready(at_voter) && !is_ready(at_learner)));
+  start(2);
+  CHECK(at_voter.get().outcome == outcome::ok);
+  CHECK(at_learner.get().outcome == outcome::ok);
+  CHECK(execute(2, {"TOTAL"}) == "3");
+}
+
+TEST_CASE_FIXTURE(operated, "node: a restored cluster that is meant to have one voter serves writes") {
+  back_up_and_stop();
+  for (std::size_t n = 0; n < size; ++n)
+    wipe(n);
+  restore(options_of(0), load());
+  SUBCASE("it is restarted with a list of one") { start_alone(); }
+  SUBCASE("it has two members") {
+    nodes[0].emplace(options_of(0, 2));
+    nodes[1].emplace(options_of(1, 2));
+  }
+  SUBCASE("it has shrunk") {
+    start_all();
+    await_voters(0);
+    for (const std::size_t n : {1, 2}) {
+      REQUIRE(text_of(nodes[0]->remove_member(name_of(n)).get()).contains("has left"));
+      nodes[n].reset();
+    }
+    nodes[0].reset();
+    start(0);
+  }
+  CHECK(add(0) == "2");
+}
+
 TEST_CASE_FIXTURE(operated, "node: a restore on two members serves nothing, until one of them is emptied") {
   back_up_and_stop();
   for (std::size_t n = 0; n < size; ++n)

@@ -27,6 +27,15 @@ struct node_view {
     const auto* const own = members.find_any(self);
     return own && own->session == session;
   }
+  /// Whether this node was restored, and is the only voter although its list calls for more. Its writes would
+  /// be on one disk. Of two members only one ever votes, and a cluster that has shrunk to one may serve.
+  bool holds_writes(const std::vector<replica_id>& voters) const {
+    if (!is_restored || voters.size() != 1 || voters.front() != self)
+      return false;
+    if (members.members().size() > 1)
+      return identity.listed.size() > 2;
+    return identity.listed.size() > 1 && members.last_id() == self;
+  }
   std::string name_of(replica_id id) const {
     return id == self ? identity.name : connections.name_of(id, members);
   }

@@ -88,11 +88,8 @@ std::string status_keeper::describe_membership() const {
   if (listed == 1 && members.members().size() > 1)
     return "initial_cluster lists only this node, which would found a second cluster if it lost its "
            "directory. Restart it with a list of all members";
-  // Of two members, only one ever votes.
-  if (node_.is_restored && members.configuration().voters.size() == 1 &&
-      (listed > 2 || listed > members.members().size()))
-    return "the restored data is on one disk only, until the other members have joined with empty "
-           "directories";
+  if (node_.holds_writes(members.configuration().voters))
+    return std::string(restore_is_unshared);
   return {};
 }
 

@@ -272,6 +272,25 @@ TEST_CASE("node operations: a restored cluster continues the index, the term and
   CHECK(cluster.verify() == std::vector<std::string>());
 }
 
+TEST_CASE("node operations: the writes of a restored cluster wait for a second voter") {
+  for (const std::size_t size : {3, 5}) {
+    CAPTURE(size);
+    testkit::test_cluster cluster(
+        {.replicas = size,
+         .restored = std::make_shared<loaded_state>(loaded_state{actors::make_key_value_store()})});
+    const replica_id first{0};
+    cluster.isolate({first});
+    cluster.run_for(5s);
+    CHECK_FALSE(cluster.put("k", "early"));
+    cluster.heal();
+    CHECK(cluster.put("l", "v"));
+    cluster.crash(first);
+    CHECK(cluster.get("k") == "");
+    CHECK(cluster.get("l") == "v");
+    CHECK(cluster.verify() == std::vector<std::string>());
+  }
+}
+
 TEST_CASE(
     "node operations: the wrong date of a restored cluster's first member does not count, while it loads") {
   testkit::test_cluster cluster(
