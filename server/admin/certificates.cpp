@@ -170,7 +170,7 @@ int make_certificates(const certificates_arguments& arguments) {
   for (const auto& name : arguments.names)
     write(issue_certificate(name, &ca), net::certificate_files(arguments.directory, name));
   app::print(
-      "Wrote NAME.pem and NAME.key for each name into {}. Copy them and ca.pem to that name's machine.\n"
+      "Give each machine {0}/ca.pem and only its own NAME.pem and NAME.key. Keep {0}/ca.key private.\n"
       "Use this directory either for peers (--peer-certs) or for clients (--tls-cert, --tls-key, --tls-ca), "
       "but never for both: any certificate of the peers' CA can join the cluster.\n",
       arguments.directory);
