@@ -243,7 +243,8 @@ loaded_state load_backup(const std::filesystem::path& file, std::string_view app
                          const state_machine_factory& make_state);
 
 /// Writes the directory of the first member of a new cluster, which has this state. Then create a `node` with
-/// the same options, and start the other members with empty directories. Writes wait until they have joined.
+/// the same options, and start the other members with empty directories. Writes wait until two of them have
+/// joined, or the one if there is no other.
 ///
 /// Call it once, for exactly one member, after the old cluster has stopped. No member of that cluster can
 /// take part in the new one. The index and the term continue from those of `state`, and the time does not go

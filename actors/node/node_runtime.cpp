@@ -247,7 +247,7 @@ void node_runtime::start_actors(storage& log) {
   setup_.host.recorder = host_.open_trace(identity);
   setup_.host.self = self_ = identity.self;
   initial_state_->set_founders(founding_.outcome().founders);
-  node_view view{setup_.identity, self_, setup_.session, founding_.is_restored(), initial_state_->members()};
+  node_view view{setup_.identity, self_, setup_.session, initial_state_->members()};
   view.replies.version = initial_state_->version();
   host_.on_members(view.members);
   const admission reach(view.identity, view.members, view.connections);

@@ -17,8 +17,8 @@ inline constexpr std::string_view no_majority_agrees = "no majority of the membe
 
 /// See `node_view::holds_writes`.
 inline constexpr std::string_view restore_is_unshared =
-    "the restored data is on one disk only, so writes wait until the other members have joined with empty "
-    "directories. To do without them, restart this node with an initial_cluster that lists only itself";
+    "the restored data is on one disk only, so writes wait until other members have joined with empty "
+    "directories. To do without those that are missing, take them out of this node's initial_cluster";
 
 /// Says which entries are meant.
 inline std::string in_entries(std::string_view problem, log_index after, log_index last) {

@@ -226,8 +226,7 @@ void node_router::pass_requests_to_raft() {
   batch.requests.reserve(writes_.size());
   for (auto& [origin, write] : writes_) {
     const write_rejected rejection{write.sequence->session, write.sequence->number};
-    // Raft might lead by the time that it gets the write. A learner does not know that writes are held.
-    if (raft_.leader != host_.self || conditions_.holds_writes) {
+    if (raft_.leader != host_.self) { // Raft might lead by the time that it gets the write
       reject({origin, rejection});
       continue;
     }

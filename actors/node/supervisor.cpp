@@ -219,7 +219,7 @@ void supervisor::publish_conditions() {
                              .is_time_settled =
                                  is_time_wanted_ ? clock_.prepare_to_stamp(now()) : clock_.is_synchronized(),
                              .is_disk_full = node_.room == room_level::stalled,
-                             .holds_writes = node_.holds_writes(log_.voters),
+                             .holds_writes = node_.holds_writes(),
                              .conflict = admission_.describe_conflict(),
                              .reachable = admission_.reachable_members(node_.self),
                              .quorum = log_.voters.size() / 2 + 1};

@@ -223,11 +223,21 @@ TEST_CASE_FIXTURE(operated, "node: a restored cluster acknowledges no write that
     wipe(n);
   restore(options_of(0), load());
   adjust = [](node_options& options) { options.timeout = 1s; };
+  const auto check_held = [&](std::size_t n) {
+    leader();
+    CHECK(execute(n, {"ADD", "early", "1"}).starts_with("no_effect: timed out: the restored data is on one"));
+  };
   start(0);
-  leader();
-  CHECK(execute(0, {"ADD", "early", "1"}).starts_with("no_effect: timed out: the restored data is on one"));
+  check_held(0);
+  await_log("a: warning: the restored data is on one disk only");
+  start(1);
+  check_held(1);
 
   adjust = {};
+  destroy_all();
+  REQUIRE(start_alone().wait_until_ready()); // a learner that comes and goes has shared nothing
+  REQUIRE(nodes[0]->remove_member("b").get().outcome == outcome::ok);
+  wipe(1);
   nodes[0].reset();
   start(0);
   start(1);
@@ -261,6 +271,12 @@ TEST_CASE_FIXTURE(operated, "node: a restored cluster that is meant to have one 
     }
     nodes[0].reset();
     start(0);
+    SUBCASE("and stays alone") {}
+    SUBCASE("and grows again") {
+      wipe(1);
+      start(1);
+      leader();
+    }
   }
   CHECK(add(0) == "2");
 }

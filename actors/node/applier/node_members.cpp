@@ -43,6 +43,8 @@ std::string_view node_members::join_problem(std::string_view name) const {
 
 void node_members::on_configuration(const raft::configuration& committed) {
   configuration_ = committed;
+  if (committed.voters.size() > 1)
+    is_newly_restored_ = {false};
   std::erase_if(leaving_, [this](const node_member& former) { return !is_configured(former.id); });
 }
 

@@ -2,6 +2,7 @@
 // The replicated table of a node's members. Raft knows only their ids. docs/design/node.md explains how the
 // table changes.
 
+#include "protocol/added_field.hpp"
 #include "protocol/cluster/member_list.hpp"
 #include "protocol/node_messages.hpp"
 #include "protocol/raft/entry.hpp"
@@ -44,6 +45,9 @@ class node_members : public cluster::member_list<node_member> {
   const node_member* find_joiner(cluster::directory_id directory, const cluster::listed_member& sender) const;
   /// Why no node of this name can join; empty if one can.
   std::string_view join_problem(std::string_view name) const;
+  /// Whether the cluster was restored, and has not had a second voter since.
+  bool is_newly_restored() const { return is_newly_restored_.value; }
+  void mark_restored() { is_newly_restored_ = {true}; }
 
   // ---- committed entries
 
@@ -62,6 +66,7 @@ class node_members : public cluster::member_list<node_member> {
     visit("last_id", static_cast<replica_id Self::*>(&Self::last_id_));
     visit("leaving", &Self::leaving_);
     visit("configuration", &Self::configuration_);
+    visit("is_newly_restored", &Self::is_newly_restored_);
   }
   static constexpr std::string_view type_name = "node_members";
 
@@ -73,6 +78,7 @@ class node_members : public cluster::member_list<node_member> {
 
   std::vector<node_member> leaving_;
   raft::configuration configuration_;
+  encoding::added<1, bool> is_newly_restored_;
 };
 
 /// Returns a line for each member that has joined, has changed its role, or has left.

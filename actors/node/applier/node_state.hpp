@@ -21,6 +21,7 @@ class node_state final : public wrapped_state {
   /// Makes this the state of a new cluster, whose only member is `founder`.
   void restore(const cluster::initial_member& founder, loaded_state loaded) {
     set_founders({founder});
+    members_.mark_restored();
     replace_inner(std::move(loaded.state));
     time_ = loaded.time;
   }

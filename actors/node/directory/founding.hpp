@@ -85,7 +85,6 @@ class founding {
 
   const cluster::bootstrap_outcome& outcome() const { return *file_.bootstrap.outcome; }
   bool has_joined() const { return !file_.joined_at.value.empty(); }
-  bool is_restored() const { return file_.is_restored.value; }
   disk::log_identity log_identity() const;
   const reply_checkpoint& last_stop() const { return file_.last_stop.value; }
   /// @throws disk::disk_error

@@ -10,8 +10,7 @@ namespace troupe::actors {
 struct node_view {
   node_identity identity;
   replica_id self;
-  session_id session; ///< of this start
-  bool is_restored = false;
+  session_id session;   ///< of this start
   node_members members; ///< as the applier has applied them
   connection_table connections = {};
   raft::soft_state raft = {};
@@ -27,14 +26,11 @@ struct node_view {
     const auto* const own = members.find_any(self);
     return own && own->session == session;
   }
-  /// Whether this node was restored, and is the only voter although its list calls for more. Its writes would
-  /// be on one disk. Of two members only one ever votes, and a cluster that has shrunk to one may serve.
-  bool holds_writes(const std::vector<replica_id>& voters) const {
-    if (!is_restored || voters.size() != 1 || voters.front() != self)
-      return false;
-    if (members.members().size() > 1)
-      return identity.listed.size() > 2;
-    return identity.listed.size() > 1 && members.last_id() == self;
+  /// Whether a write would be on the restored node's disk alone, although this node's list calls for more. Of
+  /// two members, only one ever votes.
+  bool holds_writes() const {
+    const auto listed = identity.listed.size();
+    return members.is_newly_restored() && (listed > 2 || listed > members.members().size());
   }
   std::string name_of(replica_id id) const {
     return id == self ? identity.name : connections.name_of(id, members);

@@ -31,6 +31,11 @@ bool status_keeper::update(instant now) {
   if (!next.problem.empty())
     next.phase = node_phase::waiting;
   add_problem(next.problem, describe_membership());
+  // A replay is no news.
+  add_problem(next.problem,
+              track(held_writes_,
+                    node_.holds_writes() && node_.has_started() ? std::string(restore_is_unshared) : "",
+                    now));
   add_problem(next.problem, describe_health(now));
   for (const auto& member : members.members())
     next.members[member.name] = status_of(
@@ -88,8 +93,6 @@ std::string status_keeper::describe_membership() const {
   if (listed == 1 && members.members().size() > 1)
     return "initial_cluster lists only this node, which would found a second cluster if it lost its "
            "directory. Restart it with a list of all members";
-  if (node_.holds_writes(members.configuration().voters))
-    return std::string(restore_is_unshared);
   return {};
 }
 

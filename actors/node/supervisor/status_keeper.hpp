@@ -53,7 +53,8 @@ class status_keeper {
   std::map<replica_id, member_report> last_reports_;
   logged_problem hang_{"the state machine has returned"}, hung_disk_{"the disk has finished its write"},
       lag_{"this node has caught up"}, link_to_leader_{"this node reaches the leader again"},
-      disagreement_{"the members' replies agree again"};
+      disagreement_{"the members' replies agree again"},
+      held_writes_{"writes no longer wait for other members"};
   std::map<std::string, std::string> failures_; ///< by name, as last seen
   std::set<std::string> absent_; ///< the members of which the log has last said that they are out of reach
   net::log_limiter log_limiter_;

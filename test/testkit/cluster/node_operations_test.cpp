@@ -259,7 +259,8 @@ TEST_CASE("node operations: a restored cluster continues the index, the term and
   const auto time = loaded->time;
   testkit::test_cluster cluster({.restored = loaded});
   const replica_id first{0};
-  CHECK(cluster.status(first).problem.find("the restored data is on one disk only") != std::string::npos);
+  CHECK(cluster.run_until([&] { return cluster.status(first).problem.contains("is on one disk only"); },
+                          cluster.now() + 5s));
   cluster.run_for(5s);
   CHECK(cluster.status(first).problem == "");
   CHECK(cluster.members(first).voters.size() == 3);
