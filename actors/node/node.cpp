@@ -50,27 +50,27 @@ void node::submit(command cmd, std::function<void(reply)> on_reply) {
 std::future<reply> node::submit(command cmd) { return process_->submit(std::move(cmd)); }
 
 std::future<reply> node::remove_member(std::string_view name) {
-  return future_of([&](auto done) { process_->remove_member(name, done); });
+  return future_of([&](const auto& done) { process_->remove_member(name, done); });
 }
 
 std::future<state_comparison> node::compare_states() {
-  return future_of<state_comparison>([&](auto done) { process_->compare_states(done); });
+  return future_of<state_comparison>([&](const auto& done) { process_->compare_states(done); });
 }
 
 std::future<reply> node::transfer_leadership(std::string_view to) {
-  return future_of([&](auto done) { process_->transfer_leadership(to, done); });
+  return future_of([&](const auto& done) { process_->transfer_leadership(to, done); });
 }
 
 std::future<reply> node::with_state(state_function function, freshness wanted) {
-  return future_of([&](auto done) { process_->with_state(std::move(function), wanted, done); });
+  return future_of([&](const auto& done) { process_->with_state(std::move(function), wanted, done); });
 }
 
 std::future<reply> node::backup(const std::filesystem::path& file) {
-  return future_of([&](auto done) { process_->backup(file, done); });
+  return future_of([&](const auto& done) { process_->backup(file, done); });
 }
 
 std::future<reply> node::snapshot() {
-  return future_of([&](auto done) { process_->snapshot(done); });
+  return future_of([&](const auto& done) { process_->snapshot(done); });
 }
 
 void node::save_trace(const std::filesystem::path& file) { process_->save_trace(file); }
