@@ -190,4 +190,7 @@ find_program(TROUPE_NINJA ninja) # it lists a build's commands without running t
 if(NOT TROUPE_NINJA)
   set_tests_properties(${without_server} ${fetched} PROPERTIES DISABLED ON)
 endif()
+if(TROUPE_NINJA AND CCACHE_PROGRAM AND CMAKE_CXX_COMPILER_ID STREQUAL GNU) # Clang's checkouts share less
+  troupe_test_cmake("a second checkout is built from the cache of the first" shared_cache -DCCACHE=${CCACHE_PROGRAM})
+endif()
 add_test(NAME "the scripts reach CMake without dpkg" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/without_dpkg.sh)

@@ -5,6 +5,11 @@ if(CCACHE_PROGRAM AND PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # Without these settings, ccache skips every file that uses a precompiled header.
   set(ccache_settings CCACHE_SLOPPINESS=pch_defines,time_macros)
   add_compile_options("$<$<COMPILE_LANG_AND_ID:CXX,Clang>:SHELL:-Xclang -fno-pch-timestamp>")
+  if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+    # ccache does not recognize GCC behind a wrapper named c++. It then rebuilds a precompiled header in each checkout,
+    # because of the files' times. No two builds of that header are equal, so all files that use it miss the cache too.
+    list(APPEND ccache_settings CCACHE_COMPILERTYPE=gcc)
+  endif()
   if(CMAKE_UNITY_BUILD)
     # Checkouts in different folders share their results. A unity source has absolute paths, so only its preprocessed
     # form can match.
