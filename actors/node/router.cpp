@@ -226,7 +226,8 @@ void node_router::pass_requests_to_raft() {
   batch.requests.reserve(writes_.size());
   for (auto& [origin, write] : writes_) {
     const write_rejected rejection{write.sequence->session, write.sequence->number};
-    if (raft_.leader != host_.self) { // Raft might lead by the time that it gets the write
+    // Raft might lead by the time that it gets the write. A member with a shorter list does not hold writes.
+    if (raft_.leader != host_.self || conditions_.holds_writes) {
       reject({origin, rejection});
       continue;
     }

@@ -252,16 +252,51 @@ TEST_CASE_FIXTURE(operated, "node: a restored cluster acknowledges no write that
   CHECK(execute(2, {"TOTAL"}) == "3");
 }
 
+TEST_CASE_FIXTURE(operated,
+                  "node: a restored node that lists two members holds writes until the other joins") {
+  back_up_and_stop();
+  for (std::size_t n = 0; n < size; ++n)
+    wipe(n);
+  restore(options_of(0), load());
+  auto impatient = options_of(0, 2);
+  impatient.timeout = 1s;
+  nodes[0].emplace(impatient);
+  leader();
+  CHECK(execute(0, {"ADD", "early", "1"}).starts_with("no_effect: timed out: the restored data is on one"));
+  nodes[0].reset();
+  nodes[0].emplace(options_of(0, 2));
+  nodes[1].emplace(options_of(1, 2));
+  CHECK(add(0) == "2");
+
+  destroy_all();
+  impatient.initial_cluster = {{"a", address_of(0)}, {"c", address_of(2)}}; // b does not stand in for c
+  nodes[0].emplace(impatient);
+  leader();
+  CHECK(execute(0, {"ADD", "early", "1"}).starts_with("no_effect: timed out: the restored data is on one"));
+}
+
+TEST_CASE_FIXTURE(operated, "node: a restored node also holds the writes of a member with a shorter list") {
+  back_up_and_stop();
+  for (std::size_t n = 0; n < size; ++n)
+    wipe(n);
+  restore(options_of(0), load());
+  start(0);
+  nodes[1].emplace(options_of(1, 2));
+  leader();
+  auto held = nodes[1]->submit({"ADD", "b", "1"});
+  CHECK(held.wait_for(1s) == std::future_status::timeout);
+  CHECK(execute(0, {"TOTAL"}) == "1");
+  start(2);
+  CHECK(held.get().outcome == outcome::ok);
+  CHECK(execute(2, {"TOTAL"}) == "2");
+}
+
 TEST_CASE_FIXTURE(operated, "node: a restored cluster that is meant to have one voter serves writes") {
   back_up_and_stop();
   for (std::size_t n = 0; n < size; ++n)
     wipe(n);
   restore(options_of(0), load());
   SUBCASE("it is restarted with a list of one") { start_alone(); }
-  SUBCASE("it has two members") {
-    nodes[0].emplace(options_of(0, 2));
-    nodes[1].emplace(options_of(1, 2));
-  }
   SUBCASE("it has shrunk") {
     start_all();
     await_voters(0);

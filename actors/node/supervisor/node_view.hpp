@@ -29,8 +29,9 @@ struct node_view {
   /// Whether a write would be on the restored node's disk alone, although this node's list calls for more. Of
   /// two members, only one ever votes.
   bool holds_writes() const {
-    const auto listed = identity.listed.size();
-    return members.is_newly_restored() && (listed > 2 || listed > members.members().size());
+    const auto is_missing = [this](const endpoint& listed) { return members.find(listed.name) == nullptr; };
+    return members.is_newly_restored() &&
+           (identity.listed.size() > 2 || std::ranges::any_of(identity.listed, is_missing));
   }
   std::string name_of(replica_id id) const {
     return id == self ? identity.name : connections.name_of(id, members);
