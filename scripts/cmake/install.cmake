@@ -30,7 +30,6 @@ install(CODE "
 install(EXPORT Troupe NAMESPACE Troupe:: FILE TroupeTargets.cmake DESTINATION ${package_directory})
 # These work only once installed. In the build's root, find_package would take them whenever bin/ is on the PATH.
 set(generated ${PROJECT_BINARY_DIR}/generated/package)
-file(REMOVE ${PROJECT_BINARY_DIR}/TroupeConfig.cmake) # of a build directory that 0.7.0 has configured
 configure_package_config_file(scripts/cmake/TroupeConfig.cmake.in ${generated}/TroupeConfig.cmake
                               INSTALL_DESTINATION ${package_directory})
 write_basic_package_version_file(${generated}/TroupeConfigVersion.cmake COMPATIBILITY SameMinorVersion)

@@ -1,11 +1,11 @@
 {{- /*
 Refuses an upgrade that would change the names or the selectors. Under other names, the nodes would start with empty
-volumes. The annotation `troupe/chart` tells the aliases in a release apart, and the chart of 0.7.0 did not set it.
+volumes. The annotation `troupe/chart` tells the aliases in a release apart.
 */}}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
 {{- $selector := .spec.selector.matchLabels | default dict }}
 {{- $isInRelease := and (hasKey $selector "troupe/group") (eq (get $selector "app.kubernetes.io/instance") $.Release.Name) }}
-{{- if and $isInRelease (eq (dig "metadata" "annotations" "troupe/chart" $.Chart.Name .) $.Chart.Name) }}
+{{- if and $isInRelease (eq (dig "metadata" "annotations" "troupe/chart" "" .) $.Chart.Name) }}
 {{- $app := get $selector "app.kubernetes.io/name" }}
 {{- $name := trimSuffix "-peers" .spec.serviceName }}
 {{- if or (ne $app (include "troupe.appName" $)) (ne $name (include "troupe.name" $)) }}
