@@ -1,9 +1,9 @@
 # The release from which server/scripts/upgrade and server/scripts/kubernetes upgrade. Sourced after scripts/build.sh.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-old_release=0.7.0
-old_commit=9127a717d8bbb2992eab97c8e76a383cbbf7a2f2
-old_cluster_version=7
+old_release=06986f15
+old_commit=06986f1517162365b8951fa91cac1af521210b4c
+old_cluster_version=8
 new_cluster_version=$(sed -n 's/.* latest_cluster_version = \([0-9]*\);$/\1/p' "$root/server/cluster/versions.hpp")
 : "${new_cluster_version:?cannot be read from the sources}"
 
@@ -22,11 +22,10 @@ extract_old_release() {
 provide_old_release() {
   local tree=$root/build/troupe-$old_release
   if [[ -z ${TROUPE_OLD_BIN:-} && ! (-x $tree/build/release/bin/troupe-server && -x $tree/build/release/bin/troupe-admin) ]]; then
-    ensure_packages g++
     extract_old_release "$tree" ||
       { echo "$0: cannot fetch release $old_release. Build it elsewhere, and set TROUPE_OLD_BIN." >&2 && exit 1; }
-    # Its users have built it with Debian's compiler, which may warn about code that can no longer be changed.
-    CI='' CAF_ROOT='' CXX=/usr/bin/g++ root=$tree build release troupe-admin troupe-server
+    # Warnings are no errors, because this code can no longer be changed.
+    CI='' root=$tree build release troupe-admin troupe-server
   fi
   TROUPE_OLD_BIN=$(realpath "${TROUPE_OLD_BIN:-$tree/build/release/bin}")
   export TROUPE_OLD_BIN TROUPE_CLUSTER_VERSIONS="$old_cluster_version $new_cluster_version"

@@ -184,10 +184,8 @@ class Node(Server):
         return max((int(file.name.split("-")[1], 16) for file in self.files("snapshot")), default=0)
 
     def save(self):
-        """Takes a snapshot, and waits for its file, which SAVE of 0.7.0 does not."""
-        before = self.snapshot_index()
+        """Takes a snapshot, and waits for its file."""
         self.cluster.wait("a snapshot", lambda: self.call("SAVE"))
-        self.cluster.wait("the snapshot's file", lambda: self.snapshot_index() > before)
 
     def snapshots_received(self):
         return self.output().count("to the leader's snapshot")

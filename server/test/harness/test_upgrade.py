@@ -2,8 +2,6 @@
 import contextlib
 import itertools
 import os
-import pathlib
-import shutil
 import threading
 import time
 
@@ -234,37 +232,6 @@ def test_files_whose_log_replaces_large_values_start_with_the_same_memory(cluste
     for node, key in zip(group, ["a", "b", "tmp"]):
         assert cluster.wait(f"{node} to serve", lambda: node.call("BITPOS", key, 1)) == 100_000_000
     cluster.compare_checksums(group[0])
-
-
-@pytest.mark.parametrize("kind", ["alpha", "backup"])
-@pytest.mark.parametrize("version", ["0.5.0", "0.6.0"])
-def test_the_way_out_for_older_data_works(cluster, upgrade, tmp_path, version, kind):
-    """Also for nodes that join afterwards, and get that data from the leader."""
-    def check_refused():
-        upgrade.launch("new", first, may_exit=True)
-        first.await_exit()
-        assert "Run 0.7.0" in first.describe_exit()
-
-    shutil.unpack_archive(pathlib.Path(__file__).parents[1] / "golden" / f"refused-{version}.tar.gz", tmp_path / "unpacked")
-    first, *others = group = cluster.add_group("a")
-    shutil.copytree(tmp_path / "unpacked" / kind, first.data, dirs_exist_ok=True)
-    check_refused()
-    upgrade.launch("old", first).await_info("raft_cluster_version", "7")
-    keys = sorted(cluster.wait("the keys", lambda: first.call("KEYS", "*")))
-    if version == "0.5.0":  # the snapshots and entries of 0.6.0 can stay
-        first.stop()
-        check_refused()
-        upgrade.launch("old", first).await_info("raft_cluster_version", "7")
-        first.save()
-    first.stop()
-    for node in group:
-        upgrade.launch("old" if node is first else "new", node)
-    cluster.await_group(group)
-    for node in first, others[0]:
-        node.stop()
-        upgrade.start_as("new", node)
-    cluster.compare_checksums(first)
-    assert sorted(others[0].call("KEYS", "*")) == keys
 
 
 def test_commands_have_the_same_effects_in_a_mixed_group(cluster, upgrade):
