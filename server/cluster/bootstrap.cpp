@@ -13,7 +13,7 @@ std::string join_refusal(const bootstrap_requested& requested, const cluster_sta
     return "this node's name is invalid";
   if (!context.has_leader)
     return "there is no leader. A majority of the members must be running with their data";
-  if (requested.request.version < cluster.version() || is_outdated(requested.request.version))
+  if (requested.request.version < cluster.version())
     return "this troupe-server is older than the cluster version: upgrade it first";
   if (context.is_name_running)
     return fmt::format("a node named {} is already running", requested.sender.name);

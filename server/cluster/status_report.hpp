@@ -107,8 +107,14 @@ struct record_response {
   TROUPE_CODED_FIELDS("record_response", 9, id, path, error);
 };
 
-/// Monitoring messages, which replication does not depend on.
-using notice = std::variant<status_report, record_request, record_response, state_checksum>;
+/// Tells this node's own link to disconnect a peer, and to reject it with `reason` until it has restarted.
+struct peer_refusal {
+  std::string reason;
+  TROUPE_CODED_FIELDS("peer_refusal", 31, reason);
+};
+
+/// Monitoring messages, which replication does not depend on. All but `peer_refusal` are sent to the peer.
+using notice = std::variant<status_report, record_request, record_response, state_checksum, peer_refusal>;
 
 /// Counters for one peer since this node started.
 struct traffic_stats {

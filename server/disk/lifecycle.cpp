@@ -300,9 +300,6 @@ void lifecycle::on_response(std::size_t contact, cluster::bootstrap_response res
     return;
   // A join takes three requests, and one to a distant member has already taken longer than the interval.
   next_request_at_.at(contact) = last_request_at_.at(contact) + 150ms;
-  if (const auto* const peer = std::get_if<cluster::directory_is_empty>(&response.answer);
-      peer && cluster::is_outdated(peer->version))
-    return bootstrap_->on_failure(contact, "its troupe-server is older than 0.7.0: upgrade it first");
   bootstrap_->on_response(contact, std::move(response));
   advance_bootstrap(now);
 }

@@ -27,7 +27,7 @@ class connector {
     /// @param attempt  the number of earlier attempts at this address
     virtual std::shared_ptr<peer_exchange> make_exchange(const host_port& address, std::size_t attempt) = 0;
     virtual frame make_request() const = 0;
-    /// False if the process that has accepted is not the peer, but has its identity.
+    /// False if the process that has accepted is not the peer, but has its identity, or if it is refused.
     virtual bool is_peer(const acceptance& reply) const = 0;
     /// The connector has stopped, until `reconnect`.
     virtual void on_connected(const candidate& reached, const acceptance& reply,

@@ -63,8 +63,8 @@ struct router_frame {
 /// connection that it keeps. Only then does that connection replace the previous one.
 struct acceptance {
   encoding::added<1, cluster::incarnation_id> incarnation = {}; ///< of the node that was dialed
-  encoding::added<2, bool> uses_receipts = {}; ///< always true; 0.7.0 sends no `receipt` otherwise
-  TROUPE_CODED_FIELDS("acceptance", 14, incarnation, uses_receipts);
+  // Tag 2 is retired.
+  TROUPE_CODED_FIELDS("acceptance", 14, incarnation);
 };
 /// Rejects a `hello`. It is the last frame on the connection.
 struct rejection {
@@ -76,7 +76,7 @@ struct rejection {
   TROUPE_CODED_FIELDS("rejection", 4, reason, is_final, rival_uptime, is_about_identity);
 };
 /// Sent against the flow of a connection when another process claims the identity of its sender, which proves
-/// that it is running by sending the frame back. Only for a node that has announced an incarnation.
+/// that it is running by sending the frame back.
 struct identity_challenge {
   cluster::incarnation_id claimant = 0;
   duration uptime{0}; ///< filled in by the node that answers
@@ -125,14 +125,13 @@ struct identify_request {
   TROUPE_CODED_FIELDS("identify_request", 26, sender);
 };
 /// Sent instead of `hello` by a node of another shard. The receiver replies in kind, or with a `rejection`.
-/// The connection then carries a `shard_message` in each frame.
+/// The connection then carries a `shard_message` in each frame, and an empty frame as a receipt.
 struct shard_hello {
   hello sender; ///< its cluster is its shard
   cluster::incarnation_id incarnation = 0;
   std::string receiver_shard = {}; ///< a node of any other shard rejects the hello; empty: any may accept
-  /// Always true, or 0.7.0 rejects the empty frame that follows each second in which data has arrived.
-  encoding::added<1, bool> uses_receipts = {};
-  TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard, uses_receipts);
+  // Tag 1 is retired.
+  TROUPE_CODED_FIELDS("shard_hello", 28, sender, incarnation, receiver_shard);
 };
 /// Replaces the `raft_frame` of a snapshot chunk whose data compresses. Raft sees only uncompressed chunks
 /// and offsets.

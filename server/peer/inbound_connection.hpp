@@ -1,6 +1,7 @@
 #pragma once
 // A connection accepted from a peer. This node receives the peer's messages on it.
 
+#include "server/cluster/versions.hpp"
 #include "server/peer/exchange.hpp"
 #include "server/peer/outbound_connection.hpp"
 #include "server/peer/shard_link.hpp"
@@ -34,6 +35,7 @@ class tcp_transport::inbound_connection : public net::framed_connection<inbound_
       check_->cancel();
   }
   bool is_unauthenticated() const { return peer_id_ == no_replica; }
+  cluster::incarnation_id incarnation() const { return incarnation_; }
 
   void reply_and_close(const frame& reply) {
     is_closed_ = true;
@@ -221,6 +223,8 @@ class tcp_transport::inbound_connection : public net::framed_connection<inbound_
   /// Like `admit`, for a node of this cluster.
   void admit_member(const hello& sender, cluster::incarnation_id incarnation,
                     std::function<void()> on_admitted) {
+    if (const auto* const reason = transport_.find_refusal(sender.id, incarnation))
+      return reject(*reason);
     auto claim = transport_.claim_of(sender, incarnation, address_);
     if (!claim.is_admitted() && claim.guard->can_challenge())
       transport_.inbound_.at(sender.id)->challenge(incarnation);
@@ -268,6 +272,8 @@ class tcp_transport::inbound_connection : public net::framed_connection<inbound_
       return close();
     if (!verify_sender(received.sender))
       return;
+    if (cluster::is_outdated_peer(received.request.version))
+      return reject(cluster::outdated_peer_error(received.sender.name));
     cluster::bootstrap_requested event{{received.sender.name, address_}, received.request};
     transport_.bootstrapping_[received.request.directory] = weak_from_this();
     if (transport_.on_member_seen_ || transport_.on_rejoin_response_) // this node admits no members
@@ -322,7 +328,7 @@ class tcp_transport::inbound_connection : public net::framed_connection<inbound_
       // Also if it wants another node: this may be the only way to learn where the sender has moved.
       transport_.outbound_to(sender.id).on_hello(sender.name, address_, address_hint(sender));
       if (verify_receiver(sender))
-        send(acceptance{{transport_.incarnation_}, {true}});
+        send(acceptance{{transport_.incarnation_}});
     });
   }
   void on_handshake(const acceptance&) {

@@ -122,6 +122,8 @@ class tcp_transport::outbound_connection final : public net::framed_connection<o
   }
   bool is_peer_connected() const { return transport_.inbound_.contains(peer_id_); }
   bool is_peer(const acceptance& reply) const override {
+    if (transport_.find_refusal(peer_id_, reply.incarnation.value) != nullptr)
+      return false;
     return !is_peer_connected() || transport_.guard_of(peer_id_)->is_admitted(reply.incarnation.value);
   }
   void on_connected(const candidate& reached, const acceptance& reply,
@@ -140,7 +142,7 @@ class tcp_transport::outbound_connection final : public net::framed_connection<o
     frames_ = {}; // not in disconnect(): a pending read still uses the buffer then
     is_open_ = true;
     logged_errors_.clear();
-    send(acceptance{.uses_receipts = {true}});
+    send(acceptance{});
     monitor_.on_connected();
     transport_.gossip_addresses();
     read();

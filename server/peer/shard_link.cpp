@@ -1,5 +1,6 @@
 #include "server/peer/shard_link.hpp"
 
+#include "server/cluster/versions.hpp"
 #include "server/peer/frames.hpp"
 
 namespace troupe::peer {
@@ -57,7 +58,7 @@ shard_link::~shard_link() {
 }
 
 shard_hello shard_link::make_hello(const cluster::shard_contact& receiver) const {
-  shard_hello self{transport_.make_hello(), transport_.incarnation(), receiver.shard, {true}};
+  shard_hello self{transport_.make_hello(), transport_.incarnation(), receiver.shard};
   self.sender.receiver_name = receiver.node;
   return self;
 }
@@ -300,8 +301,11 @@ void shard_link::on_received(shard_connection& source, std::vector<cluster::link
   node_of(sender.shard, sender.node).guard->on_heard(steady_now());
   for (const auto& event : messages)
     if (const auto* const status =
-            std::get_if<cluster::shard_status>(&std::get<cluster::from_shard>(event).message))
+            std::get_if<cluster::shard_status>(&std::get<cluster::from_shard>(event).message)) {
       learn_addresses(*status);
+      if (cluster::is_outdated_peer(status->version.value))
+        log_rarely(cluster::outdated_peer_error("a node of shard " + sender.shard));
+    }
   callbacks_.on_events(std::move(messages));
 }
 

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <random>
+#include <type_traits>
 #include <utility>
 
 namespace troupe::peer {
@@ -311,7 +312,7 @@ void tcp_transport::reset_connections() {
 void tcp_transport::broadcast(const cluster::status_report& status, const state_checksum& checksum) {
   for (const auto& [id, outbound] : outbound_) {
     outbound->send(status);
-    if (checksum.index != log_index{}) // before the first checksum, peers may be too old to decode the frame
+    if (checksum.index != log_index{})
       outbound->send(checksum);
     outbound->probe();
   }
@@ -319,8 +320,31 @@ void tcp_transport::broadcast(const cluster::status_report& status, const state_
 }
 
 void tcp_transport::send(replica_id to, cluster::notice notice) {
-  if (auto* outbound = find_outbound(to))
-    std::visit([outbound](auto& payload) { outbound->send(std::move(payload)); }, notice);
+  std::visit(
+      [this, to]<class Notice>(Notice& payload) {
+        if constexpr (std::is_same_v<Notice, cluster::peer_refusal>)
+          refuse(to, std::move(payload.reason));
+        else if (auto* outbound = find_outbound(to))
+          outbound->send(std::move(payload));
+      },
+      notice);
+}
+
+/// The peer connects again, and then gets the reason.
+void tcp_transport::refuse(replica_id id, std::string reason) {
+  const auto inbound = inbound_.find(id);
+  if (inbound == inbound_.end())
+    return;
+  refused_[id] = {inbound->second->incarnation(), std::move(reason)};
+  inbound->second->close();
+  if (auto* const outbound = find_outbound(id))
+    outbound->replace();
+}
+
+const std::string* tcp_transport::find_refusal(replica_id id, cluster::incarnation_id incarnation) const {
+  const auto found = refused_.find(id);
+  return found != refused_.end() && found->second.incarnation == incarnation ? &found->second.reason
+                                                                             : nullptr;
 }
 
 void tcp_transport::send(cluster::to_shard envelope) {

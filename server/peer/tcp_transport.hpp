@@ -142,6 +142,9 @@ class tcp_transport : public cluster::cluster_link {
   identity_claim claim_of(const hello& sender, cluster::incarnation_id incarnation,
                           const std::string& address);
   std::set<std::string> addresses_of(const cluster::peer_info& member) const;
+  void refuse(replica_id id, std::string reason);
+  /// Why this process of a member is refused; null if it is not.
+  const std::string* find_refusal(replica_id id, cluster::incarnation_id incarnation) const;
   void check_majority();
   void update_overrides();
   void update_addresses();
@@ -166,6 +169,11 @@ class tcp_transport : public cluster::cluster_link {
   const instant started_at_;
   std::function<void()> on_original_found_;
   std::map<replica_id, std::shared_ptr<cluster::identity_guard>> guards_;
+  struct refused_process {
+    cluster::incarnation_id incarnation = 0;
+    std::string reason;
+  };
+  std::map<replica_id, refused_process> refused_;
   search_phase search_ = search_phase::listed_addresses;
   host_port advertised_;
   asio::ssl::context* tls_;

@@ -112,7 +112,7 @@ void write_forwarder::on_tick() {
 
 /// Retransmits, unless the writes may still be crossing a slow link, which copies would congest. A link keeps
 /// its order, so one round trip outlasts their way to the leader, and a second one their way back as entries.
-/// The probe is a `clock_request`, which every release answers.
+/// The probe is a `clock_request`.
 void write_forwarder::on_timeout() {
   constexpr int round_trips = 2;
   if (context_.is_leader() || !outbox_.has_bulk_in_flight() || probes_.completed == round_trips)

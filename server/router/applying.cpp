@@ -226,8 +226,6 @@ void core::on_state_changed() {
   if (context_.is_catching_up) {
     context_.is_catching_up = !context_.has_session() && !state_.cluster().was_removed(context_.self());
     check_name();
-    if (context_.has_session() && cluster::is_outdated(state_.cluster().version()))
-      return fail_on_outdated_version();
   }
   if (!replication_.writes.update_session())
     stop_soon("another node is using this node's identity: was the data directory copied?");

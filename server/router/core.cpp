@@ -208,6 +208,7 @@ void core::handle(const cluster::notice_received& received) {
         replication_.leader.on_space_changed();
       },
       [&](const state_checksum& checksum) { members_.on_checksum(received.from, checksum); },
+      [](const cluster::peer_refusal&) {}, // only a link gets these
       [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
   };
   std::visit(dispatch, received.notice);

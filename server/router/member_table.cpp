@@ -171,10 +171,26 @@ void member_table::check() {
     local_report_.slow_term = {};
   if (const auto& find_obstacle = context_.setup.hooks.find_restart_obstacle)
     local_report_.obstacle.value = find_obstacle();
+  refuse_outdated_peers();
   detect_stalls();
   update_condition();
   links_.observe(reception(), context_.now());
   context_.out.status_broadcast = {current_report(), context_.state.last_checksum()};
+}
+
+/// A member's handshake does not tell its release, but its session does. That session may still be the one of
+/// an earlier process, unless the peer has caught up, and this node has applied all that the peer had then.
+void member_table::refuse_outdated_peers() {
+  for (const auto& [id, peer] : peers_) {
+    const auto* const member = context_.state.cluster().find(id);
+    if (member == nullptr || member->session.empty() || !is_reachable(peer))
+      continue;
+    const auto& report = peer.report;
+    const auto peer_index = std::max(report.applied, report.stored); // a reload sets `applied` back
+    const bool is_session_current = !report.is_catching_up.value && context_.state.applied() >= peer_index;
+    if (is_session_current && cluster::is_outdated_peer(member->version))
+      context_.out.notices.push_back({id, cluster::peer_refusal{cluster::outdated_peer_error(member->name)}});
+  }
 }
 
 void member_table::report_now() {

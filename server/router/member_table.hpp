@@ -120,6 +120,7 @@ class member_table {
   std::uint64_t data_bytes() const { return context_.state.keyspace().used_bytes(); }
   void introduce_to(replica_id peer);
   void detect_stalls();
+  void refuse_outdated_peers();
 
   const context& context_;
   std::map<replica_id, peer_status> peers_;

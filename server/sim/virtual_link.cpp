@@ -151,8 +151,14 @@ void virtual_link::send(replica_id to, cluster::message message) {
     transmit(cluster_.node_of(to), peer::router_frame{std::move(message)});
 }
 
+/// Refuses no peer: simulated nodes run today's program, whatever cluster version they announce.
 void virtual_link::send(replica_id to, cluster::notice notice) {
-  std::visit([&](auto& payload) { transmit(cluster_.node_of(to), std::move(payload)); }, notice);
+  std::visit(
+      [&]<class Notice>([[maybe_unused]] Notice& payload) {
+        if constexpr (!std::is_same_v<Notice, cluster::peer_refusal>)
+          transmit(cluster_.node_of(to), std::move(payload));
+      },
+      notice);
 }
 
 std::map<replica_id, cluster::traffic_stats> virtual_link::traffic() const {

@@ -95,11 +95,11 @@ bool shard_admin::begin_answer(const cluster::shard_contact& from, std::uint64_t
 }
 
 void shard_admin::on_request(const cluster::shard_contact& from, const cluster::meet_request& request) {
-  if (cluster::is_outdated(request.sender.version.value))
+  if (cluster::is_outdated_peer(request.sender.version.value))
     return context_.out.to_shards.push_back(
         {from, cluster::meet_response{request.id,
                                       {monitor_.own_status()},
-                                      "ERR This shard is older than 0.7.0: upgrade all its nodes first"}});
+                                      cluster::outdated_peer_error("ERR A node of this shard")}});
   if (!begin_answer(from, request.id))
     return;
   propose_meeting(

@@ -1,5 +1,6 @@
 // End-to-end tests of backups, restores, and the data directories of releases.
 
+#include "server/cluster/versions.hpp"
 #include "server/test/app/process_cluster.hpp"
 #include "server/test/app/process_shards.hpp"
 #include "server/test/app/server_support.hpp"
@@ -324,7 +325,7 @@ void accept_kept_copy(const server_process& node, int slot) {
   });
 }
 
-TEST_CASE("golden: the data directories and backups of 0.7.0 are read") {
+TEST_CASE("golden: the data directories and backups of earlier releases are read") {
   int releases = 0;
   for (const auto& release : std::filesystem::directory_iterator(TROUPE_TEST_DIR "/golden")) {
     if (!release.is_directory())
@@ -352,6 +353,10 @@ TEST_CASE("golden: the data directories and backups of 0.7.0 are read") {
       if (const auto file = golden + "/kept-slot.txt"; std::filesystem::exists(file))
         accept_kept_copy(node, std::stoi(contents_of(file)));
       await([&] { return redis_client(node.port()).call("EXISTS absent") == ":0"; });
+      await([&] {
+        return info_value(node.port(), "raft_cluster_version") ==
+               std::to_string(cluster::latest_cluster_version);
+      });
       redis_client client(node.port());
       client.send(contents_of(golden + "/requests.txt") + "QUIT\n");
       const auto replies = client.read_to_end();

@@ -129,29 +129,6 @@ TEST_CASE_FIXTURE(directory, "lifecycle: a node that has waited for its list nev
   CHECK_THROWS_WITH_AS(start(), doctest::Contains("give that option again"), start_refused);
 }
 
-TEST_CASE_FIXTURE(directory, "lifecycle: a cluster is founded with a node of 0.7.0, but with no older one") {
-  const std::vector two(three.begin(), three.begin() + 2);
-  auto node = start(two);
-  instant now;
-  const auto accepted = [&] { return read_metadata<cluster::bootstrap_state>(files).value().accepted; };
-  // The other node accepts whatever this one has accepted.
-  const auto run_beside = [&](std::uint32_t version) {
-    for (const auto end = now + 10s; now < end; now = now + 1s)
-      for (const auto& [contact, to, request] : node.on_tick(now)) {
-        const auto name = accepted().empty() ? "" : cluster::cluster_name_of(accepted().back());
-        const cluster::directory_is_empty answer{"b", 8, version, two, name};
-        node.on_response(contact, {request.directory, request.epoch, answer}, now);
-      }
-  };
-  run_beside(cluster::oldest_cluster_version - 1);
-  CHECK(node.current() == phase::bootstrapping);
-  CHECK(accepted().empty());
-  CHECK(node.describe_wait() ==
-        "waiting for b at b:1 (its troupe-server is older than 0.7.0: upgrade it first)");
-  run_beside(cluster::oldest_cluster_version);
-  CHECK(node.has_founded());
-}
-
 TEST_CASE_FIXTURE(directory, "lifecycle: only a restored backup becomes a new cluster, and has a gate") {
   { const disk_log log(files, {{5}, {{5}}, "old"}, {.segment_bytes = 4 << 10}); }
   write_metadata(files, backup_manifest{.is_complete = true});

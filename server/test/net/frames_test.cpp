@@ -81,6 +81,13 @@ TEST_CASE("frames: empty frames are skipped, also if they arrive in pieces") {
   CHECK(reader.unread_bytes() == 0);
 }
 
+TEST_CASE("frames: the retired fields that the previous release sends are ignored") {
+  CHECK(frame_error(from_hex("14000000 0e 01 08000000 0200000000000000 02 01000000 01")).empty());
+  CHECK(frame_error(from_hex("38000000 1c 02000000 0100000063 0300 010000006e 0400 00000000 00000000 "
+                             "00000000 ffff 00000000 0500000000000000 0100000073 01 01000000 01"))
+            .empty());
+}
+
 TEST_CASE("frames: every frame type matches its golden bytes") {
   using peer::router_frame;
   const std::vector<std::pair<peer::frame, std::string>> golden_frames{
@@ -91,7 +98,6 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "01 08000000 0500000000000000 02 08000000 0600000000000000"},
       {peer::acceptance{}, "01000000 0e"},
       {peer::acceptance{{2}}, "0e000000 0e 01 08000000 0200000000000000"},
-      {peer::acceptance{{}, {true}}, "07000000 0e 02 01000000 01"},
       {cluster::receipt{2, true}, "0a000000 1e 0200000000000000 01"},
       {peer::identity_challenge{2, duration(3)}, "11000000 1d 0200000000000000 0300000000000000"},
       {peer::rejection{"w", false, {duration(2)}}, "14000000 04 0100000077 00 01 08000000 0200000000000000"},

@@ -1,4 +1,5 @@
 #include "actors/net/frame_reader.hpp"
+#include "server/cluster/versions.hpp"
 #include "server/peer/frames.hpp"
 #include "server/peer/tcp_transport.hpp"
 
@@ -40,6 +41,19 @@ struct transport_fixture {
     REQUIRE(std::holds_alternative<peer::acceptance>(next_frame()));
     REQUIRE(std::holds_alternative<peer::peer_addresses>(next_frame()));
   }
+  /// Opens a new connection to the transport, which must listen. Returns the reply to its first frame.
+  peer::frame greet(const peer::frame& first) {
+    socket.close();
+    frames = {};
+    socket.connect({asio::ip::address_v4::loopback(), transport.port()});
+    send_frame(first);
+    return next_frame();
+  }
+  void send_frame(const peer::frame& message) {
+    std::string bytes;
+    peer::append_frame(bytes, message);
+    REQUIRE(socket.send(asio::buffer(bytes)) == bytes.size());
+  }
   peer::frame next_frame() {
     for (;;) {
       if (auto frame = frames.next(peer::max_frame_bytes, peer::decode_frame))
@@ -74,7 +88,7 @@ TEST_CASE_FIXTURE(transport_fixture,
       std::get<peer::router_frame>(next_frame()).message));
 }
 
-TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a node announces receipts, and sends them") {
+TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a node sends receipts") {
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
   const auto send = [this](const std::vector<peer::frame>& list) {
@@ -85,9 +99,9 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a node announces receipts, 
   };
   send({peer::introduction{
       {peer::peer_protocol_version, "cluster", peer, "beta", listener.local_endpoint().port()}}});
-  CHECK(std::get<peer::acceptance>(next_frame()).uses_receipts.value);
+  CHECK(std::holds_alternative<peer::acceptance>(next_frame()));
   const peer::frame data = peer::router_frame{cluster::removed_notice{std::string(20'000, 'x')}};
-  send({peer::acceptance{{}, {true}}, data});
+  send({peer::acceptance{}, data});
   CHECK(std::get<cluster::receipt>(next_frame()).bytes ==
         sizeof(cluster::frame_length) + encoding::encoded_size(data));
   send({peer::echo{}});
@@ -166,6 +180,37 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello of another protocol
   CHECK_MESSAGE(reason.starts_with("peer protocol version mismatch"), reason);
 }
 
+TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a node of 0.7.0 can neither found a cluster nor join") {
+  transport.listen("127.0.0.1", 0);
+  peer::bootstrap_hello request{{peer::peer_protocol_version, "", no_replica, "delta", 1}, {}};
+  request.request.directory = 1;
+  request.request.version = cluster::oldest_cluster_version;
+  CHECK(std::get<peer::rejection>(greet(request)).reason ==
+        "delta has not been upgraded from Troupe 0.7.0 or older: upgrade all nodes to commit 06986f15 first, "
+        "or stop them all and start them with this version");
+}
+
+TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a refused member is told why, until it has restarted") {
+  transport.listen("127.0.0.1", 0);
+  const auto port = listener.local_endpoint().port();
+  listener.close(); // so that the transport finds no rival of the restarted process
+  const auto introduce = [&](cluster::incarnation_id incarnation) {
+    return greet(
+        peer::introduction{{peer::peer_protocol_version, "cluster", peer, "beta", port}, {incarnation}});
+  };
+  REQUIRE(std::holds_alternative<peer::acceptance>(introduce(7)));
+  send_frame(peer::acceptance{});
+  send_frame(peer::echo{});
+  while (!std::holds_alternative<peer::echo>(next_frame())) { // a receipt may come first
+  }
+
+  transport.send(peer, cluster::notice{cluster::peer_refusal{"too old"}});
+  const auto rejected = std::get<peer::rejection>(introduce(7));
+  CHECK(rejected.reason == "too old");
+  CHECK_FALSE(rejected.is_final); // or the peer would take itself for removed
+  CHECK(std::holds_alternative<peer::acceptance>(introduce(8)));
+}
+
 TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello for another Raft group is rejected") {
   transport.listen("127.0.0.1", 0);
   socket.connect({asio::ip::address_v4::loopback(), transport.port()});
@@ -183,6 +228,7 @@ TEST_CASE_FIXTURE(transport_fixture,
   peer::bootstrap_hello request{{peer::peer_protocol_version, "", no_replica, "delta", 1}, {}};
   request.sender.receiver_name = "gamma";
   request.request.directory = 1;
+  request.request.version = cluster::latest_cluster_version;
   std::string bytes;
   peer::append_frame(bytes, request);
   socket.send(asio::buffer(bytes));

@@ -114,17 +114,40 @@ class restarted_node {
 
 TEST_SUITE_BEGIN("router: catching up");
 
-TEST_CASE("a node replays entries of version 6, but serves only if they reach 7") {
-  for (const bool is_upgraded : {false, true}) {
-    restarted_node alpha({}, 6);
-    alpha.add_write();
+TEST_CASE("a node replays entries of version 6") {
+  restarted_node alpha({}, 6);
+  alpha.add_write();
+  alpha.add_session(other_id, "upgraded", "peer");
+  alpha.add_own_session();
+  alpha.run(alpha.take_commit());
+  CHECK(alpha.applied() == 5);
+  CHECK(alpha.node.state().cluster().version() == cluster::latest_cluster_version);
+}
+
+TEST_CASE("a member is refused for the version of its running process, and not for that of an earlier one") {
+  restarted_node alpha({}, cluster::oldest_cluster_version);
+  alpha.add_own_session();
+  alpha.run(alpha.take_commit());
+  REQUIRE(alpha.applied() == 3);
+  cluster::status_report report;
+  report.applied = report.stored = log_index{3};
+  std::string expected;
+  SUBCASE("it runs 0.7.0") { expected = cluster::outdated_peer_error("n" + to_string(other_id)); }
+  SUBCASE("it has yet to open its session") { report.is_catching_up.value = true; }
+  SUBCASE("this node has yet to apply that session") { report.applied = log_index{4}; }
+  SUBCASE("it has opened its session, and now reloads its data") { report.stored = log_index{4}; }
+  SUBCASE("it has been upgraded") {
+    alpha.add_session(other_id, "upgraded", "peer");
     alpha.run(alpha.take_commit());
-    if (is_upgraded)
-      alpha.add_session(other_id, "upgraded", "peer");
-    alpha.add_own_session();
-    const auto error = alpha.node.step(alpha.now, alpha.take_commit()).fatal_error;
-    CHECK(error.value_or("") == (is_upgraded ? "" : cluster::outdated_data_error(6)));
   }
+  alpha.run(cluster::notice_received{other_id, "", report});
+  alpha.now = alpha.now + 1s;
+  const auto effects = alpha.step(router::tick{alpha.now});
+  std::string reasons;
+  for (const auto& sent : effects.notices)
+    if (const auto* const refusal = std::get_if<cluster::peer_refusal>(&sent.notice))
+      reasons += refusal->reason;
+  CHECK(reasons == expected);
 }
 
 TEST_CASE("a node stops at a write or a snapshot of version 5") {

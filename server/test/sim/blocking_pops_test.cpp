@@ -209,17 +209,23 @@ TEST_CASE_FIXTURE(queue_cluster, "an unwritten element returns beyond maxmemory,
   CHECK(held_at(first_leader) == 0);
 }
 
-TEST_CASE("blocking pops are held only once no member runs 0.7.0") {
+TEST_CASE("a cluster of 0.7.0 that is stopped and upgraded replays its pops, and holds those that follow") {
   queue_cluster cluster({.server = {.version = cluster::oldest_cluster_version}});
-  for (const auto node : cluster.ids()) {
-    const auto leader = cluster.elect();
-    REQUIRE(cluster.call(leader, "RPUSH jobs job") == ":2\r\n");
-    REQUIRE(cluster.call(leader, "BLPOP jobs 0").ends_with(job_reply));
-    CHECK(cluster.held_at(leader) == 0);
+  const auto leader = cluster.elect();
+  REQUIRE(cluster.call(leader, "RPUSH jobs job") == ":2\r\n");
+  REQUIRE(cluster.call(leader, "BLPOP jobs 0").ends_with(job_reply));
+  CHECK(cluster.held_at(leader) == 0);
+  for (const auto node : cluster.ids())
     cluster.shut_down(node);
+  cluster.run_for(5s);
+  for (const auto node : cluster.ids()) {
     cluster.set_version(node, cluster::latest_cluster_version);
     cluster.start(node);
-    cluster.run_for(5s);
+  }
+  cluster.run_for(5s);
+  for (const auto node : cluster.ids()) {
+    CHECK(cluster.state(node).cluster().version() == cluster::latest_cluster_version);
+    CHECK(cluster.call(node, "LLEN jobs") == ":1\r\n"); // a pop that the replay held would have returned
   }
   cluster.first_leader = cluster.elect();
   cluster.time_out({"BLPOP jobs 0"});

@@ -325,17 +325,17 @@ TEST_CASE_FIXTURE(shards_fixture, "shards: a move waits for a target that has ch
   check_filled();
 }
 
-TEST_CASE_FIXTURE(shards_fixture, "shards: no slot moves to or from a shard that is older than 0.7.0") {
+TEST_CASE_FIXTURE(shards_fixture, "shards: no slot moves to or from a shard that has a node of 0.7.0") {
   fill();
   for (const auto& [from, to] : {std::pair(source, target), std::pair(target, source)}) {
     network().set_filter([&](const packet& sent) {
       return !replace_status(*this, sent, [](cluster::shard_status& status) {
-        status.version.value = cluster::oldest_cluster_version - 1;
+        status.version.value = cluster::oldest_cluster_version;
       });
     });
     run_for(2s);
     const auto reply = move(from, to);
-    CHECK_MESSAGE(is_error(reply, "older than 0.7.0; upgrade all its nodes first"), reply);
+    CHECK_MESSAGE(is_error(reply, "stop them all and start them with this version"), reply);
     proceed();
     run_for(2s);
     CHECK(move(from, to) == ok);

@@ -305,9 +305,9 @@ TEST_CASE_FIXTURE(shards_fixture,
   CHECK(state(source).completed_moves == 3);
 }
 
-TEST_CASE_FIXTURE(shards_fixture, "shards: the MEET of a shard that is older than 0.7.0 is refused") {
+TEST_CASE_FIXTURE(shards_fixture, "shards: the MEET of a shard that has a node of 0.7.0 is refused") {
   const auto added = start_shard(1);
-  auto version = cluster::oldest_cluster_version - 1;
+  auto version = cluster::oldest_cluster_version;
   network().set_filter([&](const auto& sent) {
     auto message = sent.message();
     auto* const request = std::get_if<cluster::meet_request>(&message);
@@ -320,11 +320,13 @@ TEST_CASE_FIXTURE(shards_fixture, "shards: the MEET of a shard that is older tha
     });
     return false;
   });
-  CHECK(meet(added, target) == "-ERR This shard is older than 0.7.0: upgrade all its nodes first\r\n");
+  const auto reply = meet(added, target);
+  CHECK_MESSAGE(reply.starts_with("-ERR A node of this shard has not been upgraded from Troupe 0.7.0"),
+                reply);
   run_for(2s);
   CHECK(state(target).find(name(added)) == nullptr);
   CHECK(state(added).find(name(target)) == nullptr);
-  version = cluster::oldest_cluster_version;
+  version = cluster::oldest_peer_version;
   CHECK(meet(added, target) == ok);
 }
 

@@ -59,7 +59,7 @@ TEST_CASE("only commands that can count from now may set a relative TTL") {
 }
 
 TEST_CASE("released cluster versions gain no new commands") {
-  const auto is_released = [](const auto* info) { return info->version <= cluster::oldest_cluster_version; };
+  const auto is_released = [](const auto* info) { return info->version <= cluster::oldest_peer_version; };
   CHECK(std::ranges::count_if(store::all_commands(), is_released) == 229);
 }
 
