@@ -63,9 +63,6 @@ function(troupe_test name)
   if(TROUPE_SANITIZE MATCHES "thread")
     list(APPEND properties ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
   endif()
-  if(TROUPE_SANITIZE)
-    list(APPEND properties ENVIRONMENT_MODIFICATION TROUPE_SEEDS=set:40) # fewer seeds: sanitizers are ten times slower
-  endif()
   doctest_discover_tests(${name} PROPERTIES ${properties})
 endfunction()
 

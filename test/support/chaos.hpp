@@ -1,21 +1,18 @@
 #pragma once
 // Shared by the chaos tests of the replica and of the server.
 
+#include "test/support/seeds.hpp"
 #include "testkit/cluster/chaos/schedule.hpp"
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 
 namespace troupe::test {
 
-/// The number of seeds of a chaos test. Set TROUPE_SEEDS for a longer sweep.
-inline std::uint64_t chaos_seeds() {
-  const char* configured = std::getenv("TROUPE_SEEDS");
-  return configured ? std::strtoull(configured, nullptr, 10) : 100;
-}
+/// The number of seeds of a chaos test.
+inline std::uint64_t chaos_seeds() { return seed_count(100); }
 
 /// Checks the timeouts, clocks and faults of 500 schedules. Returns the kinds of faults in them.
 inline std::set<testkit::chaos::fault_kind> check_generated_schedules(const testkit::chaos::target& target) {

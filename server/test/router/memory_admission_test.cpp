@@ -3,6 +3,7 @@
 #include "protocol/random_source.hpp"
 #include "server/test/router/router_fixture.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
+#include "test/support/seeds.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -94,10 +95,7 @@ void check_burst(bursting_clients& clients, std::uint64_t seed) {
   CHECK(bytes_per_node <= room_bytes + entry_bytes);
 }
 
-std::uint64_t burst_seeds() {
-  const char* const text = std::getenv("TROUPE_SEEDS");
-  return text != nullptr ? std::stoull(text) : 8;
-}
+std::uint64_t burst_seeds() { return test::seed_count(8); }
 
 } // namespace
 

@@ -2,6 +2,7 @@
 
 #include "protocol/random_source.hpp"
 #include "server/test/store/keyspace_fixture.hpp"
+#include "test/support/seeds.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -114,8 +115,7 @@ lines random_transaction(random_source& random) {
 } // namespace
 
 TEST_CASE("apply memory: a random transaction needs no more than its trial") {
-  const char* const text = std::getenv("TROUPE_SEEDS");
-  for (std::uint64_t seed = 1; seed <= (text != nullptr ? std::stoull(text) : 12); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::seed_count(12); ++seed) {
     random_source random(seed, 0);
     node_with_large_values node;
     for (int n = 0; n < 4; ++n) {

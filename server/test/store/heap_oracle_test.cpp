@@ -1,6 +1,7 @@
 // No generated request makes the real heap grow beyond its bound.
 
 #include "server/test/store/heap_oracle.hpp"
+#include "test/support/seeds.hpp"
 
 #include <doctest/doctest.h>
 
@@ -39,8 +40,7 @@ outcome play(std::uint64_t seed, bool has_snapshot,
 }
 
 void check_seeds(bool has_snapshot) {
-  const char* const text = std::getenv("TROUPE_SEEDS");
-  const auto seeds = text != nullptr ? std::stoull(text) : 12;
+  const auto seeds = test::seed_count(12);
   int refused = 0;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     const auto result = play(2 * seed + has_snapshot, has_snapshot);

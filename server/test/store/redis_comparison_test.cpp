@@ -6,6 +6,7 @@
 #include "server/test/store/keyspace_fixture.hpp"
 #include "server/test/store/real_redis.hpp"
 #include "server/test/store/redis_dialect.hpp"
+#include "test/support/seeds.hpp"
 
 #include <doctest/doctest.h>
 
@@ -385,7 +386,7 @@ void run_seeds(F choose) {
   const test::real_redis redis;
   const auto commands = choose(compared_commands(redis));
   const auto first = env_or("TROUPE_SEED", 1);
-  const auto seeds = env_or("TROUPE_SEEDS", first == 1 ? 40 : 1);
+  const auto seeds = test::seed_count(first == 1 ? 40 : 1);
   for (auto seed = first; seed < first + seeds; ++seed) {
     const auto mismatch = run_seed(redis, seed, commands);
     CHECK_MESSAGE(mismatch.empty(), "TROUPE_SEED=" << seed << "\n" << mismatch);

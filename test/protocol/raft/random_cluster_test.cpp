@@ -7,6 +7,7 @@
 
 #include "test/support/core_cluster.hpp"
 #include "test/support/filter.hpp"
+#include "test/support/seeds.hpp"
 
 #include <fmt/format.h>
 
@@ -227,7 +228,7 @@ class fault_simulation {
 
 void run_seeds(bool is_server) {
   const auto first = from_environment("TROUPE_SEED", 1);
-  const auto wanted = from_environment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") ? 1 : 120);
+  const auto wanted = test::seed_count(std::getenv("TROUPE_SEED") ? 1 : 120);
   // A run with the server's options takes longer, so it gets a fifth of many seeds.
   const auto seeds = is_server && wanted >= 20 ? wanted / 5 : wanted;
   const auto only_size = from_environment("TROUPE_SIZE", 0);
