@@ -4,12 +4,12 @@ add_compile_options(${troupe_little_optimization})
 configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @ONLY)
 
 troupe_library(troupe_command_line PRECOMPILE cli
-  SOURCES command_line.cpp output_file.cpp
+  SOURCES command_line.cpp output_file.cpp program.cpp
   PUBLIC CLI11::CLI11 fmt::fmt troupe_input_file troupe_protocol)
 target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe_command_line PRIVATE troupe_protocol)
 
-troupe_library(troupe_trace_input PRECOMPILE cli UNOPTIMIZED SOURCES trace_file.cpp trace_input.cpp PUBLIC troupe_command_line troupe_trace)
+troupe_library(troupe_trace_input SOURCES trace_file.cpp trace_input.cpp PUBLIC troupe_command_line troupe_trace)
 
 add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp replica/start_record.cpp
   replica/tracing.cpp)

@@ -1,6 +1,6 @@
 #include "app/output_file.hpp"
 
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

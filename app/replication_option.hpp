@@ -2,7 +2,7 @@
 // The option --replication, which troupe-replica and troupe-sim share.
 
 #include "app/command_line.hpp"
-#include "protocol/raft/options.hpp"
+#include "app/replication_argument.hpp"
 
 namespace troupe::app {
 
@@ -19,11 +19,6 @@ inline void add_replication_option(CLI::App& app, raft::replication_mode& mode) 
                                        "minimal quorum (the default), or all followers")
       ->type_name("quorum|all")
       ->envname("TROUPE_REPLICATION");
-}
-
-/// The option as a replay command has it, after a space. Empty for the default.
-inline std::string replication_argument(raft::replication_mode mode) {
-  return mode == raft::replication_mode::all_followers ? " --replication all" : "";
 }
 
 } // namespace troupe::app

@@ -1,6 +1,6 @@
 #include "app/trace_file.hpp"
 
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 #include "testkit/trace/blank_line.hpp"
 
 #include <array>

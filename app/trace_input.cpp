@@ -79,26 +79,16 @@ void warn_if_incomplete(const trace::recording& file, std::FILE* warnings) {
              : file.parse_error);
 }
 
-void trace_input::add_options(CLI::App& command) {
-  const auto expand = [this](const std::vector<std::string>& names) {
-    for (const auto& name : names) {
-      std::error_code ignored;
-      auto paths = std::filesystem::exists(name, ignored) ? std::vector<std::string>()
-                                                          : trace::replica_trace_paths(name);
-      if (paths.empty())
-        paths.push_back(name);
-      files.insert(files.end(), paths.begin(), paths.end());
-    }
-    protect_inputs(files);
-  };
-  command
-      .add_option_function<std::vector<std::string>>(
-          "files", expand, "Trace files, or the value of TROUPE_TRACE; - reads standard input")
-      ->required();
-  command
-      .add_option("--run", run,
-                  "Which run to read, from 1, if the files are of several. Without it, they are listed")
-      ->check(CLI::Range(1, 1'000'000));
+void trace_input::add_files(const std::vector<std::string>& names) {
+  for (const auto& name : names) {
+    std::error_code ignored;
+    auto paths = std::filesystem::exists(name, ignored) ? std::vector<std::string>()
+                                                        : trace::replica_trace_paths(name);
+    if (paths.empty())
+      paths.push_back(name);
+    files.insert(files.end(), paths.begin(), paths.end());
+  }
+  protect_inputs(files);
 }
 
 const trace::timeline& trace_input::read(std::FILE* warnings) const {

@@ -2,7 +2,7 @@
 // Declarations shared by the troupe-check subcommands.
 
 #include "actors/trace/fwd.hpp"
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 
 namespace troupe::check {
 

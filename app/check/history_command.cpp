@@ -4,12 +4,12 @@
 #include "actors/disk/input_file.hpp"
 #include "app/check/command.hpp"
 #include "app/check/history_report.hpp"
+#include "app/command_line.hpp"
 #include "app/output_file.hpp"
 #include "app/print.hpp"
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/transactions/read.hpp"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <fmt/format.h>
 #include <memory>
@@ -161,9 +161,9 @@ exit_status check_history_files(const history_options& options) {
 void add_history_command(CLI::App& app, exit_status& status) {
   constexpr std::size_t max_mebibytes = std::size_t{1} << 16U; // the cache uses 32-bit indices
   auto options = std::make_shared<history_options>();
-  auto* command =
-      app.add_subcommand("history", "Checks key-value histories for linearizability, and transactional "
-                                    "histories for strict serializability");
+  auto* command = app::add_subcommand(app, "history",
+                                      "Checks key-value histories for linearizability, and transactional "
+                                      "histories for strict serializability");
   command->footer("Exit status: 0 if all histories are valid, 1 for a violation, 2 if a verdict is unknown, "
                   "3 for unreadable input or a usage error. The highest status wins.");
   command->add_option("files", options->files, "History files; - reads standard input")->required();

@@ -6,10 +6,10 @@
 #include "actors/trace/content.hpp"
 #include "actors/trace/traced_request.hpp"
 #include "app/check/command.hpp"
+#include "app/command_line.hpp"
 #include "app/key_value_marker.hpp"
 #include "app/print.hpp"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <fmt/format.h>
 #include <memory>
@@ -106,7 +106,7 @@ exit_status check_data_directory(const std::string& directory, bool shows_entrie
 
 void add_log_command(CLI::App& app, exit_status& status, trace::entry_packer pack_entry) {
   auto directory = std::make_shared<std::string>();
-  auto* command = app.add_subcommand("log", "Inspects a data directory and reports corruption");
+  auto* command = app::add_subcommand(app, "log", "Inspects a data directory and reports corruption");
   command->footer(
       "Read-only, so it can be used on a running node.\nExit status: 0 if the log is intact, 1 if data is "
       "corrupt or missing, 3 if the directory is unreadable, has an unsupported format or contains no log.");

@@ -1,6 +1,7 @@
 #include "app/check/program.hpp"
 
 #include "app/check/command.hpp"
+#include "app/command_line.hpp"
 
 namespace troupe::check {
 
@@ -10,7 +11,7 @@ exit_status run(int argc, char** argv) {
   if (argc > 1 && std::string_view(argv[1]) == "live")
     throw app::server_tools_error("live", "live");
   auto status = check_passed;
-  CLI::App app("Checks histories, traces and data directories.", "troupe-check");
+  app::command_line app("Checks histories, traces and data directories.", "troupe-check");
   app.footer("For running servers and their traces, see troupe-server-tools.");
   app.require_subcommand(1);
   add_history_command(app, status);

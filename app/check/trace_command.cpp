@@ -1,8 +1,10 @@
 // troupe-check trace: checks a trace for Raft invariant violations and for linearizability.
 
 #include "app/check/command.hpp"
+#include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/trace_input.hpp"
+#include "app/trace_options.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/completeness.hpp"
@@ -10,7 +12,6 @@
 #include "testkit/check/trace/invariant_checker.hpp"
 #include "testkit/trace/parallel.hpp"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <fmt/format.h>
 #include <memory>
@@ -164,10 +165,10 @@ exit_status check_traces(const trace_options& options) {
 
 void add_trace_command(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<trace_options>();
-  auto* command = app.add_subcommand("trace", "Checks the traces of a run against the Raft invariants");
+  auto* command = app::add_subcommand(app, "trace", "Checks the traces of a run against the Raft invariants");
   command->footer("Exit status: 0 if all invariants hold, 1 for a violation, 2 if the verdict is unknown, 3 "
                   "for unreadable input or a usage error.");
-  options->input.add_options(*command);
+  app::add_trace_options(*command, options->input);
   command
       ->add_option("--time-limit", options->time_limit_s,
                    "Time limit of the linearizability check in seconds; if exceeded, the verdict is unknown")

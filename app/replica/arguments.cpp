@@ -1,5 +1,6 @@
 #include "app/replica/arguments.hpp"
 
+#include "app/command_line.hpp"
 #include "app/replication_option.hpp"
 #include "protocol/quote_syntax.hpp"
 
@@ -115,11 +116,12 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   std::string trace;
   std::size_t trace_memory_mib = 2;
 
-  CLI::App app("A Raft replica for the course simulators: a drop-in for 3700kvstore and 4730kvstore.\n"
-               "  troupe-replica [options] <port> <id> <peer>...   sends UDP datagrams to 127.0.0.1:<port>\n"
-               "  troupe-replica [options] <id> <peer>...          connects to the Unix socket <id> in this "
-               "directory\n",
-               "troupe-replica");
+  app::command_line app(
+      "A Raft replica for the course simulators: a drop-in for 3700kvstore and 4730kvstore.\n"
+      "  troupe-replica [options] <port> <id> <peer>...   sends UDP datagrams to 127.0.0.1:<port>\n"
+      "  troupe-replica [options] <id> <peer>...          connects to the Unix socket <id> in this "
+      "directory\n",
+      "troupe-replica");
   app.add_option("arguments", args, "the simulator's port (UDP only), this replica's id, and its peers' ids");
   app.add_option("--transport", transport, "datagram, stream or seqpacket (default: auto-detect)")
       ->transform(CLI::IsMember(json::transport_names, CLI::ignore_case));

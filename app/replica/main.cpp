@@ -1,4 +1,4 @@
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 #include "app/replica/arguments.hpp"
 #include "app/replica/serve.hpp"
 

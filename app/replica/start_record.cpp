@@ -1,6 +1,6 @@
 #include "app/replica/start_record.hpp"
 
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 
 #include <arpa/inet.h>
 #include <fmt/format.h>

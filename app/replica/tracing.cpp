@@ -1,7 +1,7 @@
 #include "app/replica/tracing.hpp"
 
 #include "actors/trace/real_clock.hpp"
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 #include "app/version.hpp"
 
 #include <fmt/format.h>

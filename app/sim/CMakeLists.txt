@@ -26,7 +26,7 @@ troupe_embed_text(${CMAKE_CURRENT_BINARY_DIR}/lessons.txt lessons.cpp
   HEADER app/sim/play/embedded.hpp NAMESPACE troupe::sim FUNCTION lesson_texts)
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/play.html playground_page.cpp
   HEADER app/sim/play/embedded.hpp NAMESPACE troupe::sim FUNCTION playground_page)
-troupe_library(troupe_play_server UNOPTIMIZED
+troupe_library(troupe_play_server
   SOURCES play/line_editor.cpp play/local_server.cpp ${CMAKE_CURRENT_BINARY_DIR}/lessons.cpp ${CMAKE_CURRENT_BINARY_DIR}/playground_page.cpp
   PRIVATE fmt::fmt troupe_boost troupe_libedit)
 
@@ -70,6 +70,11 @@ troupe_library(troupe_sim_program PRECOMPILE caf
     ${CMAKE_CURRENT_BINARY_DIR}/line_tracer.cpp
   PUBLIC troupe_testkit troupe_diagnosis troupe_command_line
   PRIVATE troupe_processes troupe_rapidjson troupe_drills troupe_play_server troupe_web Threads::Threads)
-# This library is compiled last. As one unit, it would leave a second core idle for half a minute.
-set_target_properties(troupe_sim_program PROPERTIES UNITY_BUILD_BATCH_SIZE 12)
+# This library is compiled last. As one unit, it would leave a second core idle for half a minute. Only the first of its
+# two units needs CLI11.
+get_target_property(sources troupe_sim_program SOURCES)
+set_source_files_properties(${sources} PROPERTIES UNITY_GROUP runs)
+list(FILTER sources INCLUDE REGEX "^(commands/|play/|options|program)")
+set_source_files_properties(${sources} PROPERTIES UNITY_GROUP commands)
+set_target_properties(troupe_sim_program PROPERTIES UNITY_BUILD_MODE GROUP)
 troupe_program(sim)

@@ -1,7 +1,9 @@
 #include "app/sim/options.hpp"
 
 #include "actors/disk/input_file.hpp"
+#include "app/command_line.hpp"
 #include "app/output_file.hpp"
+#include "app/replication_option.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/course/chaos_scenario.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/json/transport.hpp"
-#include "app/replication_option.hpp"
+#include "app/program.hpp"
 #include "app/sim/runs/run_result.hpp"
 
 #include <array>

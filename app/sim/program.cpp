@@ -1,5 +1,6 @@
 #include "app/sim/program.hpp"
 
+#include "app/command_line.hpp"
 #include "app/sim/commands/chaos.hpp"
 #include "app/sim/commands/diagnose.hpp"
 #include "app/sim/commands/drill_command.hpp"
@@ -11,7 +12,7 @@ namespace troupe::sim {
 
 int run_simulator(int argc, char** argv) {
   return app::run_program("troupe-sim", bad_input, [&] {
-    CLI::App app(
+    app::command_line app(
         "Grades replicas of a key-value store as the course's simulator does, and replays, shrinks and "
         "explains their failures.",
         "troupe-sim");

@@ -8,7 +8,6 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/trace/blank_line.hpp"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <fmt/format.h>
 #include <memory>
@@ -104,7 +103,7 @@ exit_status diff(const diff_options& options) {
 void add_diff(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<diff_options>();
   auto* command =
-      app.add_subcommand("diff", "Find the first difference between two traces with the same seed");
+      app::add_subcommand(app, "diff", "Find the first difference between two traces with the same seed");
   command->add_option("a", options->path_a, "First trace file")->required();
   command->add_option("b", options->path_b, "Second trace file")->required();
   command->callback([options, &status] { status = diff(*options); });

@@ -1,15 +1,16 @@
 // troupe-trace explain: prints the causes and effects of an event or a request.
 
+#include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
+#include "app/trace_options.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/trace/parallel.hpp"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
 #include <cstring>
@@ -366,13 +367,13 @@ exit_status explain(const explain_options& options) {
 
 void add_explain(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<explain_options>();
-  auto* command = app.add_subcommand("explain", "Show the causes and effects of an event or request");
+  auto* command = app::add_subcommand(app, "explain", "Show the causes and effects of an event or request");
   command->add_option("id", options->id, "Request MID or event id")->required();
   auto* event = command->add_flag("--event", options->is_event, "The id is that of an event");
   command->add_option("--client", options->client, "The client, if several sent a request with this MID")
       ->excludes(event);
   command->add_flag("--verbose", options->is_verbose, "Also list the events of a request that was answered");
-  options->input.add_options(*command);
+  app::add_trace_options(*command, options->input);
   command->callback([options, &status] { status = explain(*options); });
 }
 

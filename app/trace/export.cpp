@@ -1,13 +1,14 @@
 // troupe-trace export: converts a trace for other tools.
 
+#include "app/command_line.hpp"
 #include "app/output_file.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/reorder_buffer.hpp"
 #include "app/trace_file.hpp"
+#include "app/trace_options.hpp"
 #include "testkit/check/trace/completeness.hpp"
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <memory>
 #include <optional>
@@ -112,9 +113,9 @@ exit_status export_trace(const export_options& options) {
 
 void add_export(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<export_options>();
-  auto* command = app.add_subcommand("export", "Convert a trace for another tool");
+  auto* command = app::add_subcommand(app, "export", "Convert a trace for another tool");
   command->footer("See docs/debugging.md for how to open each format.");
-  options->input.add_options(*command);
+  app::add_trace_options(*command, options->input);
   command->add_option("--to", options->to, "perfetto, or history for troupe-check")
       ->required()
       ->transform(CLI::IsMember({"perfetto", "history"}, CLI::ignore_case))

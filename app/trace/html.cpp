@@ -1,11 +1,12 @@
 // troupe-trace html: renders a run as an HTML report.
 
+#include "app/command_line.hpp"
 #include "app/output_file.hpp"
 #include "app/trace/command.hpp"
+#include "app/trace_options.hpp"
 #include "app/web/report/page.hpp"
 #include "testkit/check/trace/client_history.hpp"
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <memory>
 
@@ -31,8 +32,8 @@ exit_status html(const html_options& options) {
 
 void add_html(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<html_options>();
-  auto* command = app.add_subcommand("html", "Write an interactive HTML report");
-  options->input.add_options(*command);
+  auto* command = app::add_subcommand(app, "html", "Write an interactive HTML report");
+  app::add_trace_options(*command, options->input);
   command->add_option("-o,--out,--output", options->output_path, "Output file (- for stdout)")->required();
   command->callback([options, &status] { status = html(*options); });
 }

@@ -9,7 +9,8 @@ namespace {
 
 exit_status run(int argc, char** argv) {
   auto status = success;
-  CLI::App app("Inspect and compare the traces of replicas, simulations and servers.", "troupe-trace");
+  app::command_line app("Inspect and compare the traces of replicas, simulations and servers.",
+                        "troupe-trace");
   app.require_subcommand(1);
   app.footer("Exit status: 0 on success, 1 if nothing matches or the traces differ, 2 on invalid input.");
   add_show(app, status);

@@ -1,13 +1,14 @@
 // troupe-trace show: prints a trace as a human-readable log.
 
 #include "actors/json/directory.hpp"
+#include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
 #include "app/trace_file.hpp"
+#include "app/trace_options.hpp"
 #include "testkit/trace/blank_line.hpp"
 
-#include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
@@ -191,8 +192,8 @@ exit_status show(show_options options) {
 
 void add_show(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<show_options>();
-  auto* command = app.add_subcommand("show", "Print a trace, one line per event");
-  options->input.add_options(*command);
+  auto* command = app::add_subcommand(app, "show", "Print a trace, one line per event");
+  app::add_trace_options(*command, options->input);
   command->add_option("--replica", options->filter.replicas,
                       "Filter by a member's name, or by a replica's or client's id, such as 0001");
   command

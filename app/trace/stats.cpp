@@ -1,15 +1,16 @@
 // troupe-trace stats: prints summary statistics of a run.
 
 #include "actors/json/writer.hpp"
+#include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/trace/command.hpp"
+#include "app/trace_options.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/observed_run.hpp"
 #include "testkit/trace/parallel.hpp"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <fmt/format.h>
 #include <map>
@@ -375,8 +376,8 @@ void print_json(trace_stats& stats) {
 
 void add_stats(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<stats_options>();
-  auto* command = app.add_subcommand("stats", "Summarize messages, latencies, elections and mailboxes");
-  options->input.add_options(*command);
+  auto* command = app::add_subcommand(app, "stats", "Summarize messages, latencies, elections and mailboxes");
+  app::add_trace_options(*command, options->input);
   command->add_flag("--json", options->json, "Print JSON");
   command->callback([options, &status] {
     const auto& timeline = options->input.read();

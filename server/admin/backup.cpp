@@ -127,7 +127,8 @@ constexpr const char* target_help = "an empty directory, or one that does not ex
 
 void add_backup(CLI::App& app) {
   const auto arguments = std::make_shared<backup_arguments>();
-  auto* command = app.add_subcommand("backup", "Backs up a running cluster, or a node's data directory");
+  auto* command =
+      app::add_subcommand(app, "backup", "Backs up a running cluster, or a node's data directory");
   command
       ->add_option("FROM", arguments->from.name,
                    "HOST:PORT of any node's client port, or a data directory, which is opened read-only")
@@ -147,8 +148,8 @@ void add_backup(CLI::App& app) {
 
 void add_verify(CLI::App& app, int& status) {
   const auto directory = std::make_shared<std::string>();
-  auto* command = app.add_subcommand(
-      "verify", "Checks that a backup or a set of backups is complete, intact and loadable");
+  auto* command = app::add_subcommand(
+      app, "verify", "Checks that a backup or a set of backups is complete, intact and loadable");
   command->add_option("BACKUP", *directory, "the directory of a backup or a set of backups; opened read-only")
       ->required();
   command->footer("Exit status: 0 if the backup is intact, 1 if not, 2 if the directory cannot be opened.");
@@ -157,7 +158,8 @@ void add_verify(CLI::App& app, int& status) {
 
 void add_restore(CLI::App& app) {
   const auto paths = std::make_shared<std::pair<std::string, std::string>>();
-  auto* command = app.add_subcommand("restore", "Creates the first node of a new cluster from a backup");
+  auto* command =
+      app::add_subcommand(app, "restore", "Creates the first node of a new cluster from a backup");
   command
       ->add_option("BACKUP", paths->first, "the directory of a backup or a set of backups; opened read-only")
       ->required();

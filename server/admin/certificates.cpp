@@ -181,7 +181,7 @@ int make_certificates(const certificates_arguments& arguments) {
 
 void add_certificates_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<certificates_arguments>();
-  auto* command = app.add_subcommand("certificates", "Generates a CA and peer certificates");
+  auto* command = app::add_subcommand(app, "certificates", "Generates a CA and peer certificates");
   command->add_option("DIR", arguments->directory, "output directory; an existing CA in it is reused")
       ->required();
   command->add_option("NAME", arguments->names, "node names, as in --name")->required();

@@ -73,7 +73,7 @@ std::string fill_admin_reference(const CLI::App& app, std::string_view page) {
 }
 
 int run_admin(int argc, char** argv) {
-  CLI::App app("Inspects, backs up, restores and fills clusters of troupe-server.", "troupe-admin");
+  app::command_line app("Inspects, backs up, restores and fills clusters of troupe-server.", "troupe-admin");
   app.require_subcommand(1);
   app.allow_extras(); // the subcommands inherit this
   int status = 0;

@@ -232,8 +232,8 @@ write_position parse_before(const std::string& text) {
 
 void add_recover_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<recover_arguments>();
-  auto* command = app.add_subcommand(
-      "recover", "Restores the state before a write or a time, such as before an accidental FLUSHALL");
+  auto* command = app::add_subcommand(
+      app, "recover", "Restores the state before a write or a time, such as before an accidental FLUSHALL");
   command
       ->add_option("FROM", arguments->from, "data directory of a running or stopped node; opened read-only")
       ->required();

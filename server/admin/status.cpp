@@ -372,7 +372,8 @@ int show_status(const status_arguments& arguments) {
 void add_status_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<status_arguments>();
   arguments->node.name = local_node_address();
-  auto* command = app.add_subcommand("status", "Shows the health of a cluster, as one of its nodes sees it");
+  auto* command =
+      app::add_subcommand(app, "status", "Shows the health of a cluster, as one of its nodes sees it");
   command->footer("Exit status: 0 if the cluster is healthy; 1 if it serves reads, but writes fail or a "
                   "member has a problem; "
                   "2 if it is unavailable through this node, or on error. With shards, it is 2 if any slot "

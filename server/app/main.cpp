@@ -87,16 +87,17 @@ bool log_as_json(const CLI::App& app, const std::string& error) {
 
 int run_server(int argc, char** argv) {
   reject_admin_command(argc > 1 ? argv[1] : "");
-  CLI::App app("A Raft-replicated, Redis-compatible key-value store.\n\n"
-               "  troupe-server                              a lone node; its data is in ./troupe-6379\n"
-               "  troupe-server --data DIR                   a lone node; creates or reopens DIR\n"
-               "  troupe-server --in-memory                  a lone node that loses its data when it stops\n"
-               "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
-               "                                             founds, joins or reopens, as needed\n"
-               "  troupe-server --data DIR --topology sharded ...\n"
-               "                                             the same, as one of several shards\n\n"
-               "For status, backups, imports and certificates, see troupe-admin --help.\n",
-               "troupe-server");
+  app::command_line app(
+      "A Raft-replicated, Redis-compatible key-value store.\n\n"
+      "  troupe-server                              a lone node; its data is in ./troupe-6379\n"
+      "  troupe-server --data DIR                   a lone node; creates or reopens DIR\n"
+      "  troupe-server --in-memory                  a lone node that loses its data when it stops\n"
+      "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
+      "                                             founds, joins or reopens, as needed\n"
+      "  troupe-server --data DIR --topology sharded ...\n"
+      "                                             the same, as one of several shards\n\n"
+      "For status, backups, imports and certificates, see troupe-admin --help.\n",
+      "troupe-server");
   app.callback(set_service_signals);
   std::optional<server_arguments> arguments;
   try {

@@ -8,7 +8,6 @@
 #include "server/tools/failover_client.hpp"
 #include "server/tools/lists.hpp"
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -412,7 +411,7 @@ void add_load_options(CLI::App& command, load_options& load) {
 } // namespace
 
 void add_live_command(CLI::App& app, check::exit_status& status) {
-  auto& command = *app.add_subcommand("live", "Checks a running cluster under fault injection");
+  auto& command = *app::add_subcommand(app, "live", "Checks a running cluster under fault injection");
   auto options = std::make_shared<live_options>();
   command.footer("Works with any Redis-compatible server, and follows MOVED. Uses keys with the prefix "
                  "troupe-live: and the hash tags {0} to {7}.\nExit "

@@ -13,8 +13,8 @@ namespace troupe::tools {
 namespace {
 
 int run_server_tools(int argc, char** argv) {
-  CLI::App app("Tests troupe-server in the simulator or live, and checks its traces and logs.",
-               "troupe-server-tools");
+  app::command_line app("Tests troupe-server in the simulator or live, and checks its traces and logs.",
+                        "troupe-server-tools");
   app.require_subcommand(1);
   app.footer("troupe-trace shows, explains, compares and exports a server's traces.");
   int chaos_status = 0;

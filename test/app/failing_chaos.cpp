@@ -28,7 +28,7 @@ testkit::chaos::run_result run_with_oversized_request(const testkit::chaos::sche
 
 int main(int argc, char** argv) {
   return app::run_program("troupe-sim", 2, [&] {
-    CLI::App parser("", "troupe-sim");
+    app::command_line parser("", "troupe-sim");
     int status = 0;
     sim::add_chaos_command(parser, status, run_with_oversized_request);
     std::string subcommand = "chaos";

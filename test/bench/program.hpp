@@ -1,7 +1,7 @@
 #pragma once
 // The entry point of a benchmark.
 
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 
 #include <cstdio>
 #include <functional>

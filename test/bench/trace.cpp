@@ -3,6 +3,7 @@
 // are interleaved.
 
 #include "actors/trace/recorder.hpp"
+#include "app/command_line.hpp"
 #include "app/sim/runs/actor_run.hpp"
 #include "test/bench/program.hpp"
 #include "test/bench/statistics.hpp"
@@ -166,7 +167,7 @@ void measure_all(int argc, char** argv) {
   int real_rounds = 200;
   bool only_real = false;
   std::string executable = std::filesystem::read_symlink("/proc/self/exe").parent_path() / "troupe-replica";
-  CLI::App app("Measures tracing overhead.", "bench_trace");
+  troupe::app::command_line app("Measures tracing overhead.", "bench_trace");
   app.add_option("--rounds", rounds, "Repetitions on virtual time")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();

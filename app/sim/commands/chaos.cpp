@@ -1,5 +1,7 @@
 #include "app/sim/commands/chaos.hpp"
 
+#include "app/command_line.hpp"
+#include "app/replication_argument.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
 #include "testkit/cluster/chaos/in_order.hpp"

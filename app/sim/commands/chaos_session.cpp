@@ -1,6 +1,7 @@
 #include "app/sim/commands/chaos_session.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/reports/chaos_report.hpp"
@@ -345,8 +346,8 @@ std::string list_faults(const testkit::chaos::target& target) {
 }
 
 CLI::App& add_chaos_subcommand(CLI::App& program, chaos_options& options, const chaos_help& help) {
-  auto& app = *program.add_subcommand(
-      "chaos", "Runs and checks random clusters, workloads and faults on virtual time");
+  auto& app = *app::add_subcommand(program, "chaos",
+                                   "Runs and checks random clusters, workloads and faults on virtual time");
   app.footer(fmt::format("Example: {}\nExit status: 0 if all invariants held, 1 for a violation, 2 if the "
                          "runs were inconclusive, for bad "
                          "input or for a write error, "

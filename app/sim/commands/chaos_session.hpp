@@ -1,7 +1,7 @@
 #pragma once
 // What the `chaos` subcommands of troupe-sim and troupe-server-tools share.
 
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 #include "testkit/cluster/chaos/run.hpp"
 
 #include <functional>

@@ -1,5 +1,6 @@
 #include "app/sim/commands/diagnose.hpp"
 
+#include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/diagnosis/diagnoser.hpp"
@@ -40,8 +41,8 @@ int diagnose(const diagnose_options& opts) {
 
 void add_diagnose_command(CLI::App& app, int& status) {
   const auto opts = std::make_shared<diagnose_options>();
-  auto* command = app.add_subcommand(
-      "diagnose", "Finds the rules of Raft that a replica breaks, and explains its grades");
+  auto* command = app::add_subcommand(
+      app, "diagnose", "Finds the rules of Raft that a replica breaks, and explains its grades");
   command->footer("Example: troupe-sim diagnose --replica ./3700kvstore\n"
                   "Exit status: 1 for a crash, a violation or a failed run; otherwise 2 if the protocol was "
                   "not recognized, if a run was inconclusive, if the time limit cut the diagnosis short, or "

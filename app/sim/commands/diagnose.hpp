@@ -1,7 +1,7 @@
 #pragma once
 // `troupe-sim diagnose`: finds out which of Raft's rules a replica breaks.
 
-#include <CLI/CLI.hpp>
+#include "app/program.hpp"
 
 namespace troupe::sim {
 

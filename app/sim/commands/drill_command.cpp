@@ -1,5 +1,6 @@
 #include "app/sim/commands/drill_command.hpp"
 
+#include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
@@ -112,7 +113,7 @@ std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::
 
 void add_drill_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<drill_arguments>();
-  auto* command = app.add_subcommand("drill", "Runs drills that control a cluster message by message");
+  auto* command = app::add_subcommand(app, "drill", "Runs drills that control a cluster message by message");
   command->footer("Example: troupe-sim drill --verbose test/drills/figure-7.txt\nExit status: 0 if all "
                   "expectations were met, 1 if one was not, 2 if a drill checks nothing or for bad input.");
   command

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/trace/fwd.hpp"
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 
 namespace troupe::testkit::drills {
 struct parsed_drill;

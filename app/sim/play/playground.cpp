@@ -101,7 +101,7 @@ void serve_playground(const play_arguments& arguments) {
 
 void add_play_command(CLI::App& app) {
   const auto arguments = std::make_shared<play_arguments>();
-  auto* command = app.add_subcommand("play", "Serves a page on which you drive a cluster by hand");
+  auto* command = app::add_subcommand(app, "play", "Serves a page on which you drive a cluster by hand");
   command->footer("Example: troupe-sim play test/drills/figure-7.txt");
   command->add_option("drill", arguments->file, "The drill to open (default: five new replicas)");
   command->add_option("--port", arguments->port, "0 takes any free one")

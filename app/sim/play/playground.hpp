@@ -2,7 +2,7 @@
 // troupe-sim play: serves the page of docs/playground.md. Each request brings a whole drill, so there is no
 // state.
 
-#include <CLI/CLI.hpp>
+#include "app/program.hpp"
 
 namespace troupe::sim {
 

@@ -1,6 +1,7 @@
 #include "app/sim/reports/failure_report.hpp"
 
 #include "actors/trace/real_clock.hpp"
+#include "app/replication_argument.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/summary.hpp"
 #include "app/trace_file.hpp"

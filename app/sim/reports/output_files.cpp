@@ -1,7 +1,7 @@
 #include "app/sim/reports/output_files.hpp"
 
 #include "actors/json/directory.hpp"
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 #include "app/trace_file.hpp"
 #include "testkit/check/history/write.hpp"
 

@@ -1,7 +1,7 @@
 #include "app/sim/reports/summary.hpp"
 
-#include "app/command_line.hpp"
 #include "app/print.hpp"
+#include "app/program.hpp"
 #include "app/sim/reports/finding_report.hpp"
 #include "testkit/course/history_hash.hpp"
 

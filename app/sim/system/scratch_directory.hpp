@@ -1,6 +1,6 @@
 #pragma once
 
-#include "app/command_line.hpp"
+#include "app/program.hpp"
 #include "app/sim/system/watchdog.hpp"
 
 #include <cerrno>

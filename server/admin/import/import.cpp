@@ -405,8 +405,8 @@ bool run_import(const import_arguments& arguments) {
 
 void add_import(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<import_arguments>();
-  auto* command =
-      app.add_subcommand("import", "Copies keys and functions into or out of Troupe, then verifies them");
+  auto* command = app::add_subcommand(app, "import",
+                                      "Copies keys and functions into or out of Troupe, then verifies them");
   arguments->target.name = local_node_address();
   command->footer(
       "Exit status: 0 if the target equals the source, apart from what --add has kept, 1 if not or if that "
@@ -463,8 +463,8 @@ bool run_compare(const compare_arguments& arguments) {
 
 void add_compare(CLI::App& app, int& status) {
   const auto sides = std::make_shared<compare_arguments>();
-  auto* command = app.add_subcommand(
-      "compare", "Compares the keys and functions of two RDB files or servers of any kind");
+  auto* command = app::add_subcommand(
+      app, "compare", "Compares the keys and functions of two RDB files or servers of any kind");
   command->footer("Exit status: 0 if they are equal, 1 if not, 2 on error.");
   command->add_option("SOURCE", sides->source.name, "an RDB file, or HOST:PORT of a server")->required();
   command->add_option("TARGET", sides->target.name, "an RDB file, or HOST:PORT of a server")->required();

@@ -29,7 +29,7 @@ server_arguments parse_again(std::vector<std::string> command_line) {
   std::vector<char*> argv;
   for (auto& word : command_line)
     argv.push_back(word.data());
-  CLI::App app("", "troupe-server");
+  app::command_line app("", "troupe-server");
   return parse_server_arguments(app, static_cast<int>(argv.size()), argv.data()).value();
 }
 
