@@ -6,6 +6,7 @@ troupe_library(troupe_consensus INSTALL PRECOMPILE caf
     actor_group.cpp
     clock_lag.cpp
     raft_helpers/commit_queue.cpp
+    runtime/caf.cpp
     runtime/event_loop.cpp
     runtime/loop_scheduler.cpp
   PUBLIC troupe_replicated_state troupe_disk troupe_trace_recorder CAF::core)
