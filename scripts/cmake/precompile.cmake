@@ -9,6 +9,13 @@ if(TROUPE_FAST_REBUILDS OR (CMAKE_UNITY_BUILD AND (CMAKE_BUILD_TYPE MATCHES "^Re
   set(troupe_precompiled_headers ON)
 endif()
 
+# On x86, these are all that GCC adds from -O1 to -O2, and they change no code below -O2. With them, both levels share
+# their headers.
+if(troupe_precompiled_headers AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  target_compile_options(troupe_options INTERFACE -mstv -munroll-only-small-loops -mvzeroupper)
+  set(troupe_levels_share_headers ON)
+endif()
+
 # troupe_precompile(<target> [caf|cli] [UNOPTIMIZED])
 #
 # Lets the target use a precompiled standard library and fmt, and optionally CAF or CLI11.
@@ -36,7 +43,7 @@ function(troupe_reuse_precompiled target headers)
   if(CMAKE_BUILD_TYPE STREQUAL Release)
     if("-O0" IN_LIST options)
       string(APPEND headers -O0)
-    elseif(options MATCHES "-O1")
+    elseif(options MATCHES "-O1" AND NOT troupe_levels_share_headers)
       string(APPEND headers -O1)
     endif()
   elseif(NOT CMAKE_BUILD_TYPE STREQUAL Debug AND options MATCHES "-O0")

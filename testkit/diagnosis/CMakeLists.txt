@@ -1,4 +1,7 @@
 # Checks Raft's rules on the messages of any replica. No socket, clock or thread.
+# Optimized less, to save compile time: the replicas take most of the time of a diagnosis.
+add_compile_options($<$<CONFIG:Release>:-O1>)
+
 troupe_library(troupe_diagnosis
   SOURCES
     analysis.cpp
