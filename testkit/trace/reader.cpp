@@ -50,7 +50,7 @@ class block_splitter {
 } // namespace
 
 const std::string& symbol::empty_string() {
-  static const auto& empty = *new std::string; // never destroyed: see `scripts/lint --statics`
+  static const auto& empty = *new std::string; // never destroyed: see `scripts/lint`
   return empty;
 }
 

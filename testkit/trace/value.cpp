@@ -114,7 +114,7 @@ class tree_builder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, tree
 } // namespace
 
 const value& value::operator[](std::string_view name) const {
-  static const auto& empty_value = *new value; // never destroyed: see `scripts/lint --statics`
+  static const auto& empty_value = *new value; // never destroyed: see `scripts/lint`
   for (const auto& [key, node] : members)
     if (key == name)
       return node;

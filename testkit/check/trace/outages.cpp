@@ -97,7 +97,7 @@ bool concerns_leadership(const raft::decision& made) {
 } // namespace
 
 const std::vector<const trace_record*>& replica_activity::handled_by(std::string_view actor) const {
-  static const auto& none = *new std::vector<const trace_record*>; // see `scripts/lint --statics`
+  static const auto& none = *new std::vector<const trace_record*>; // see `scripts/lint`
   const auto found = handled.find(actor);
   return found == handled.end() ? none : found->second;
 }
