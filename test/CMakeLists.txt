@@ -52,7 +52,7 @@ target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 troupe_test(test_programs IO_BOUND
   LIBRARIES troupe_processes troupe_disk troupe_libedit troupe_rapidjson
   RUNS troupe-check troupe-replica troupe-sim troupe-trace failing_chaos faulty_replica c_probe cpp_probe
-       user_tests held_clock)
+       user_tests held_clock recorded_sim)
 troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.cpp)
 
 # troupe_test_helper(<name> <source> <library>...): a program that takes longer to optimize than to run.
@@ -63,6 +63,7 @@ function(troupe_test_helper name source)
   troupe_link_libraries_first(${name})
 endfunction()
 troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
+troupe_test_helper(recorded_sim app/recorded_sim/main.cpp troupe_sim_program troupe_processes troupe_zstd)
 troupe_test_helper(user_tests app/user_tests.cpp troupe_testkit troupe_test_support)
 
 # Replicas for virtual time. They lack troupe_options, because a sanitized program runs only on real time.

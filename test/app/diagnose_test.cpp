@@ -1,12 +1,16 @@
 // Tests `troupe-sim diagnose` with the planted bugs and the legal variants of replicas/variant.py. This is a
-// sample: `scripts/bench diagnosis` runs them all.
+// sample: `scripts/bench diagnosis` runs them all. Most tests play a recording of the replicas back, which
+// scripts/record-replicas writes. Each transport and each kind of failure also has a test with real
+// processes.
 
 #include "test/app/sim_support.hpp"
 #include "test/support/sanitizers.hpp"
+#include "testkit/course/history_hash.hpp"
 
 #include <algorithm>
 #include <csignal>
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 
 namespace troupe::test::diagnose_test {
@@ -24,6 +28,32 @@ sim_result diagnose(const temp_directory& dir, const std::string& replica,
   return simulate(dir, std::move(arguments));
 }
 
+constexpr std::string_view advice_to_record = "Run scripts/record-replicas to record the replicas again.";
+
+/// Like `simulate`, with a recording in the place of the replica's processes. The arguments select the
+/// recording, so they must not contain the path of `dir`.
+sim_result simulate_recorded(const temp_directory& dir, const std::string& replica,
+                             std::vector<std::string> arguments) {
+  course::history_hash hash;
+  for (const auto& argument : arguments)
+    hash.add(' ', {}, no_replica, argument);
+  const auto recording = fmt::format("{}/app/recordings/{}.{:06x}.zst", TROUPE_TEST_DIR,
+                                     std::filesystem::path(replica).filename().string(), hash.value() >> 40U);
+  arguments.insert(arguments.begin(), {RECORDED_SIM, recording});
+  arguments.insert(arguments.end(),
+                   {"--replica", replica, "--seed", "1", "--jobs", "1", "--json", "report.json"});
+  sim_result result{run_process(dir, arguments), rapidjson::Document()};
+  REQUIRE_MESSAGE(result.status <= 2, result.err, advice_to_record);
+  result.report.Parse(file_contents(dir / "report.json"));
+  return result;
+}
+
+sim_result diagnose_recorded(const temp_directory& dir, const std::string& replica,
+                             std::vector<std::string> arguments) {
+  arguments.insert(arguments.begin(), "diagnose");
+  return simulate_recorded(dir, replica, std::move(arguments));
+}
+
 names rules_in(const sim_result& result, std::string_view kind) {
   names rules;
   for (const auto& finding : result.report["findings"].GetArray())
@@ -36,7 +66,8 @@ names rules_in(const sim_result& result, std::string_view kind) {
 /// replica's messages mean nothing.
 void check_planted(const std::string& bug, const std::string& run, const std::string& rule) {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, "variant.py", bug + "+renamed"), {"--only", run});
+  const auto result =
+      diagnose_recorded(dir, link_replica(dir, "variant.py", bug + "+renamed"), {"--only", run});
   CAPTURE(result.out);
   const bool is_advice = rules_in(result, "advice").contains(rule);
   names causes;
@@ -62,7 +93,7 @@ std::string words_of(const sim_result& result) {
 names causes_of(const std::string& variant, const std::string& scenario,
                 const std::string& program = "variant.py") {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, program, variant), {"--only", scenario});
+  const auto result = diagnose_recorded(dir, link_replica(dir, program, variant), {"--only", scenario});
   names causes;
   for (const auto& finding : result.report["findings"].GetArray())
     if (!finding["fails"].Empty()) {
@@ -75,13 +106,39 @@ names causes_of(const std::string& variant, const std::string& scenario,
 
 sim_result check_innocent(const std::string& variant) {
   const temp_directory dir;
-  auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", hard_runs});
+  auto result = diagnose_recorded(dir, link_replica(dir, "variant.py", variant), {"--only", hard_runs});
   CHECK_MESSAGE(result.status == 0, result.out);
   CHECK_MESSAGE(!rules_in(result, "advice").contains("no-campaign"), result.out);
   return result;
 }
 
 } // namespace
+
+TEST_CASE("the recordings are of the present replicas") {
+  const auto check = process({"/usr/bin/env", "sha256sum", "--check", "test/app/recordings/replicas.sha256"},
+                             TROUPE_TEST_DIR "/..")
+                         .finish();
+  CHECK_MESSAGE(check.status == 0, check.out, check.err, advice_to_record);
+}
+
+TEST_CASE("a recording repeats its run, and is refused if it is missing or of another run") {
+  const temp_directory dir;
+  const auto replica = link_replica(dir, "variant.py", "correct");
+  const auto run = [&](const std::string& mode, const std::string& scenario) {
+    return run_process(dir, {"/usr/bin/env", mode, RECORDED_SIM, "recording", scenario, "--replica", replica,
+                             "--seed", "1", "--jobs", "1", "--json", "-"});
+  };
+  const auto hash_of = [](const process_result& result) {
+    rapidjson::Document report;
+    REQUIRE_MESSAGE(report.Parse(result.out).IsObject(), result.err);
+    return std::string(report["runs"][0]["hash"].GetString());
+  };
+  const std::string playback = "--unset=TROUPE_RECORD";
+  CHECK(run(playback, "simple-1").status == 3);
+  const auto live = run("TROUPE_RECORD=1", "simple-1");
+  CHECK(hash_of(run(playback, "simple-1")) == hash_of(live));
+  CHECK(run(playback, "simple-2").status == 3);
+}
 
 TEST_CASE("diagnose finds ack-before-majority") { check_planted("ack-before-majority", "long-old-log"); }
 TEST_CASE("diagnose finds leader-without-majority") { check_planted("leader-without-majority", "few-votes"); }
@@ -120,22 +177,22 @@ TEST_CASE("diagnose finds no-campaign") {
 
 TEST_CASE("diagnose finds both stale reads in a replica that blocks in recvfrom") {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, "variant.py", "local-reads+blocking"),
-                               {"--only", "early-read,sudden-successor,sudden-successor-2"});
+  const auto result = diagnose_recorded(dir, link_replica(dir, "variant.py", "local-reads+blocking"),
+                                        {"--only", "early-read,sudden-successor,sudden-successor-2"});
   CHECK(rules_in(result, "violation") == names{"read-before-commit", "read-by-deposed-leader"});
 }
 
 TEST_CASE("a leader that answers each put only when the next one commits is provoked too") {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, "variant.py", "double-vote+applies-one-late"),
-                               {"--only", "rival-candidates"});
+  const auto result = diagnose_recorded(dir, link_replica(dir, "variant.py", "double-vote+applies-one-late"),
+                                        {"--only", "rival-candidates"});
   CHECK_MESSAGE(rules_in(result, "violation").contains("double-vote"), result.out);
 }
 
 TEST_CASE("a script that does not reach its situation is reported, and proves nothing") {
   const temp_directory dir;
   const auto result =
-      diagnose(dir, link_replica(dir, "variant.py", "never-commits"), {"--only", "early-read"});
+      diagnose_recorded(dir, link_replica(dir, "variant.py", "never-commits"), {"--only", "early-read"});
   CHECK(result.status != 0);
   CHECK(result.report["not_reached"].HasMember("early-read"));
   CHECK(result.report["not_exercised"].HasMember("read-before-commit"));
@@ -186,14 +243,15 @@ TEST_CASE("a vote that carries the length of a log is recognized") {
 TEST_CASE("a storm of messages is reported, and cut short") {
   const temp_directory dir;
   const auto result =
-      diagnose(dir, link_replica(dir, "variant.py", "answers-each-reply"), {"--only", "survey"});
+      diagnose_recorded(dir, link_replica(dir, "variant.py", "answers-each-reply"), {"--only", "survey"});
   CHECK_MESSAGE((result.out + result.err).find("the replicas flood each other") != std::string::npos,
                 result.out, result.err);
 }
 TEST_CASE("diagnose accepts messages that have every field") { check_innocent("all-fields+cuts-on-refusal"); }
 TEST_CASE("a snapshot that looks like an append also brings the values that were overwritten") {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, "variant.py", "snapshots"), {"--only", "survey"});
+  const auto result =
+      diagnose_recorded(dir, link_replica(dir, "variant.py", "snapshots"), {"--only", "survey"});
   CHECK_MESSAGE(result.report["findings"].Empty(), result.out);
 }
 TEST_CASE("diagnose accepts late acknowledgements") { check_innocent("late-acks"); }
@@ -238,14 +296,17 @@ TEST_CASE("a protocol file overrides what is recognized") {
   const temp_directory dir;
   const auto replica = link_replica(dir, "variant.py", "double-vote");
   const auto with = [&](const std::string& file) {
-    return diagnose(dir, replica, {"--only", "rival-candidates", "--protocol", file});
+    return diagnose_recorded(dir, replica, {"--only", "rival-candidates", "--protocol", file});
   };
-  REQUIRE(diagnose(dir, replica, {"--only", "rival-candidates"}).status == 1);
+  REQUIRE(diagnose_recorded(dir, replica, {"--only", "rival-candidates"}).status == 1);
   CHECK(rules_in(with("troupe-failures/protocol.json"), "violation") == names{"double-vote"});
-  const auto blind = with(dir.write("blind.json", R"({"vote": []})"));
+  dir.write("blind.json", R"({"vote": []})");
+  const auto blind = with("blind.json");
   CHECK(blind.status == 2);
   CHECK(contains(blind.out, "The protocol was not recognized"));
-  CHECK(contains(with(dir.write("bad.json", R"({"vote": [{"typ": "x"}]})")).err, "vote[0].typ"));
+  const auto bad = dir.write("bad.json", R"({"vote": [{"typ": "x"}]})");
+  CHECK(
+      contains(diagnose(dir, replica, {"--only", "rival-candidates", "--protocol", bad}).err, "vote[0].typ"));
 }
 
 TEST_CASE("diagnose finds the transport, and checks what it can of a replica that is not Raft") {
@@ -294,7 +355,7 @@ TEST_CASE("a run that passes mentions a broken rule, and still passes") {
 TEST_CASE("a bad tier and a missed rate get their causes") {
   const temp_directory dir;
   const auto run = [&](const std::string& bug, const std::string& scenario) {
-    return simulate(dir, {"--replica", link_replica(dir, "variant.py", bug), scenario, "--seed", "1"});
+    return simulate_recorded(dir, link_replica(dir, "variant.py", bug), {scenario});
   };
   const auto failing = run("fails-while-leaderless", "partition-4");
   CHECK(contains(failing.out, "Tier 3 for failures"));
@@ -310,16 +371,15 @@ TEST_CASE("only the sender of appends is called a leader, whatever the field `le
   for (const auto& [variant, words] :
        {std::pair{"never-commits+names-itself", "  Only 000"},
         {"never-commits+names-itself+renamed", "Replicas named themselves leader"}}) {
-    const auto result =
-        simulate(dir, {"--replica", link_replica(dir, "variant.py", variant), "simple-1", "--seed", "1"});
+    const auto result = simulate_recorded(dir, link_replica(dir, "variant.py", variant), {"simple-1"});
     CHECK_MESSAGE(contains(result.out, words), result.out);
   }
 }
 
 TEST_CASE("diagnose does not acquit a replica whose failures no rule explains") {
   const temp_directory dir;
-  const auto result =
-      diagnose(dir, link_replica(dir, "variant.py", "garbles-values"), {"--only", "overtaken-append"});
+  const auto result = diagnose_recorded(dir, link_replica(dir, "variant.py", "garbles-values"),
+                                        {"--only", "overtaken-append"});
   CAPTURE(result.out);
   CHECK(rules_in(result, "violation").empty());
   CHECK(result.status == 1);
@@ -330,8 +390,8 @@ TEST_CASE("diagnose does not acquit a replica whose failures no rule explains") 
 
 TEST_CASE("a violation does not hide a failure that it does not explain") {
   const temp_directory dir;
-  const auto result = diagnose(dir, link_replica(dir, "variant.py", "garbles-values+double-vote"),
-                               {"--only", "overtaken-append,rival-candidates"});
+  const auto result = diagnose_recorded(dir, link_replica(dir, "variant.py", "garbles-values+double-vote"),
+                                        {"--only", "overtaken-append,rival-candidates"});
   CAPTURE(result.out);
   CHECK_FALSE(rules_in(result, "violation").empty());
   CHECK(contains(result.out, "Failures that no rule explains"));
@@ -363,7 +423,7 @@ TEST_CASE("the summary is short, and names the line that clears a winner's vote"
                           .out;
   std::filesystem::permissions(dir.write("mine", "#!/usr/bin/python3" + source.substr(source.find('\n'))),
                                std::filesystem::perms::owner_all);
-  const auto result = diagnose(dir, "./mine", {});
+  const auto result = diagnose_recorded(dir, "./mine", {});
   CAPTURE(result.out);
   CHECK(
       contains(result.out,
@@ -381,17 +441,18 @@ TEST_CASE("the summary is short, and names the line that clears a winner's vote"
 TEST_CASE("the replay of a run says only with --verbose why each other rule was not exercised") {
   const temp_directory dir;
   const auto replica = link_replica(dir, "variant.py", "double-vote");
-  const auto replay = diagnose(dir, replica, {"--only", "rival-candidates"});
+  const auto replay = diagnose_recorded(dir, replica, {"--only", "rival-candidates"});
   CHECK(contains(replay.out, "1. Violation: double-vote"));
   CHECK(contains(replay.out, "Not exercised: "));
   CHECK_FALSE(contains(replay.out, "Not exercised, because"));
-  CHECK(contains(diagnose(dir, replica, {"--only", "rival-candidates", "--verbose"}).out,
+  CHECK(contains(diagnose_recorded(dir, replica, {"--only", "rival-candidates", "--verbose"}).out,
                  "Not exercised, because"));
 }
 
 TEST_CASE("a run has one page, and the next diagnosis removes only that") {
   const temp_directory dir;
-  const auto first = diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4"});
+  const auto first =
+      diagnose_recorded(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4"});
   REQUIRE(first.report["findings"].Size() == 2);
   const std::string page = first.report["findings"][0]["page"].GetString();
   CHECK(page == first.report["findings"][1]["page"].GetString());
@@ -404,11 +465,11 @@ TEST_CASE("a run has one page, and the next diagnosis removes only that") {
 
 TEST_CASE("an unfinished replica is told what works, and what comes next") {
   const temp_directory dir;
-  const auto starter = diagnose(dir, link_replica(dir, "variant.py", "starter-code"), {});
+  const auto starter = diagnose_recorded(dir, link_replica(dir, "variant.py", "starter-code"), {});
   CHECK(starter.status == 1);
   CHECK_MESSAGE(contains(starter.out, "What works: starting.\n"), starter.out);
   CHECK(contains(starter.out, "Next: After a random timeout"));
-  const auto elections = diagnose(dir, link_replica(dir, "variant.py", "only-elections"), {});
+  const auto elections = diagnose_recorded(dir, link_replica(dir, "variant.py", "only-elections"), {});
   CHECK_MESSAGE(contains(elections.out, "requests for votes, votes, a leader's heartbeats.\n"),
                 elections.out);
 }
@@ -482,8 +543,8 @@ TEST_CASE("the example for Gradescope turns a diagnosis into feedback, without s
 
 TEST_CASE("a finding of several runs says that its figures are from one") {
   const temp_directory dir;
-  const auto result =
-      diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4,advanced-2"});
+  const auto result = diagnose_recorded(dir, link_replica(dir, "variant.py", "stale-redirects"),
+                                        {"--only", "crash-4,advanced-2"});
   CHECK_MESSAGE(contains(words_of(result), "in 2 runs. This case and its figures are from crash-4."),
                 result.out);
 }
@@ -505,8 +566,8 @@ TEST_CASE("a crash is the cause only if it is the first failure") {
 
 TEST_CASE("misplaced entries are named as what keeps the logs from being checked") {
   const temp_directory dir;
-  const auto result =
-      diagnose(dir, link_replica(dir, "variant.py", "sends-newest-only"), {"--only", "survey,advanced-1"});
+  const auto result = diagnose_recorded(dir, link_replica(dir, "variant.py", "sends-newest-only"),
+                                        {"--only", "survey,advanced-1"});
   CHECK(rules_in(result, "violation").contains("misplaced-entry"));
   CHECK_FALSE(rules_in(result, "violation").contains("vote-for-stale-log"));
   CHECK_FALSE(contains(words_of(result), "(see --protocol)"));
@@ -514,11 +575,11 @@ TEST_CASE("misplaced entries are named as what keeps the logs from being checked
 
 TEST_CASE("the summary gives each lost tier a reason and a remedy") {
   const temp_directory dir;
-  const auto words = words_of(
-      diagnose(dir,
-               link_replica(dir, "variant.py",
-                            "waits-for-heartbeat+many-heartbeats+followers-answer+fails-while-leaderless"),
-               {"--only", "simple-2,partition-4"}));
+  const auto words = words_of(diagnose_recorded(
+      dir,
+      link_replica(dir, "variant.py",
+                   "waits-for-heartbeat+many-heartbeats+followers-answer+fails-while-leaderless"),
+      {"--only", "simple-2,partition-4"}));
   const auto summary = words.substr(words.find("Tiers for messages"));
   for (const auto* part : {"for its first append. Send a put's appends at once",
                            "can cost a tier for messages", "Send heartbeats less often",
@@ -532,12 +593,12 @@ TEST_CASE("only a diagnosis cuts a retry loop short, and only once the run has f
     return result.report["runs"][0]["partial"].GetBool();
   };
   const auto failing = link_replica(dir, "variant.py", "stale-redirects+garbles-values");
-  const auto cut = diagnose(dir, failing, {"--only", "crash-4"});
+  const auto cut = diagnose_recorded(dir, failing, {"--only", "crash-4"});
   CHECK(is_partial(cut));
   CHECK(contains(cut.out, "counts are partial: crash-4"));
-  CHECK_FALSE(is_partial(simulate(dir, {"--replica", failing, "crash-4", "--seed", "1"})));
-  CHECK_FALSE(
-      is_partial(diagnose(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4"})));
+  CHECK_FALSE(is_partial(simulate_recorded(dir, failing, {"crash-4"})));
+  CHECK_FALSE(is_partial(
+      diagnose_recorded(dir, link_replica(dir, "variant.py", "stale-redirects"), {"--only", "crash-4"})));
 }
 
 TEST_CASE("a run that the time limit ends reports what it has shown") {
@@ -559,17 +620,16 @@ TEST_CASE("a run that the time limit ends reports what it has shown") {
 
 TEST_CASE("a follower whose replies look like appends is not said to lead") {
   const temp_directory dir;
-  const auto protocol =
-      dir.write("p.json", R"({"vote": [], "append": [{"type": "append"}, {"type": "append_reply"}]})");
-  const auto result = simulate(dir, {"--replica", link_replica(dir, "variant.py", "never-commits"),
-                                     "simple-1", "--seed", "1", "--protocol", protocol});
+  dir.write("p.json", R"({"vote": [], "append": [{"type": "append"}, {"type": "append_reply"}]})");
+  const auto result = simulate_recorded(dir, link_replica(dir, "variant.py", "never-commits"),
+                                        {"simple-1", "--protocol", "p.json"});
   CHECK_MESSAGE(contains(result.out, "  Only 000"), result.out);
 }
 
 TEST_CASE("heartbeats are the remedy for messages if fewer would earn the tier, although puts send more") {
   const auto advice_for = [](const std::string& variant) {
     const temp_directory dir;
-    return words_of(diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", "simple-2"}));
+    return words_of(diagnose_recorded(dir, link_replica(dir, "variant.py", variant), {"--only", "simple-2"}));
   };
   CHECK(contains(advice_for("local-reads+fixed-heartbeats"), "Send heartbeats less often"));
   CHECK(contains(advice_for("correct"), "only to as many followers"));
@@ -595,7 +655,8 @@ TEST_CASE("diagnose accepts followers that relay requests and answers") { check_
 
 TEST_CASE("a relayed request is no reply to an append, and a relayed answer is no append") {
   const temp_directory dir;
-  diagnose(dir, link_replica(dir, "maelstrom_node.py", "node+relays+answers-at-once"), {"--only", "survey"});
+  diagnose_recorded(dir, link_replica(dir, "maelstrom_node.py", "node+relays+answers-at-once"),
+                    {"--only", "survey"});
   const auto protocol = file_contents(dir / "troupe-failures/protocol.json");
   CAPTURE(protocol);
   CHECK(contains(protocol, "append_reply"));
@@ -622,7 +683,7 @@ TEST_CASE("if requests and replies share a type, the report asks for a protocol 
        {std::tuple{"one-append-type", appends, "appends"}, {"one-vote-type", votes, "requests for votes"}}) {
     const temp_directory dir;
     const auto replica = link_replica(dir, "variant.py", variant);
-    const auto alone = diagnose(dir, replica, {"--only", "survey"});
+    const auto alone = diagnose_recorded(dir, replica, {"--only", "survey"});
     CAPTURE(alone.out);
     CHECK(alone.status == 2);
     CHECK(alone.report["findings"].Empty());
@@ -630,8 +691,8 @@ TEST_CASE("if requests and replies share a type, the report asks for a protocol 
     CHECK(contains(words_of(alone), std::string("the ") + unknown + " could not be told from their replies"));
     CHECK(
         contains(words_of(alone), "a copy of troupe-failures/protocol.json, and pass that with --protocol"));
-    const auto helped =
-        diagnose(dir, replica, {"--only", "survey", "--protocol", dir.write("p.json", '{' + roles + '}')});
+    dir.write("p.json", '{' + roles + '}');
+    const auto helped = diagnose_recorded(dir, replica, {"--only", "survey", "--protocol", "p.json"});
     CHECK_MESSAGE(helped.status == 0, helped.out);
     CHECK_FALSE(helped.report["not_checked"].HasMember("ack-beyond-append")); // it needs every role
   }
@@ -641,7 +702,7 @@ TEST_CASE("a replica is not told to build what was only not recognized") {
   for (const std::string design : {"one-append-type", "one-vote-type"}) {
     const temp_directory dir;
     const auto words =
-        words_of(diagnose(dir, link_replica(dir, "variant.py", "never-commits+" + design), {}));
+        words_of(diagnose_recorded(dir, link_replica(dir, "variant.py", "never-commits+" + design), {}));
     CAPTURE(words);
     CHECK(contains(words, "Next: Let followers acknowledge appends."));
     CHECK(contains(words, "could not be told from their replies"));
@@ -656,7 +717,8 @@ TEST_CASE("a wrong answer that a follower has relayed is the leader's fault") {
 TEST_CASE("only a replica that polls is told to wait, and the page shows code without backticks") {
   for (const std::string variant : {"polls", "correct"}) {
     const temp_directory dir;
-    const auto result = diagnose(dir, link_replica(dir, "variant.py", variant), {"--only", "survey"});
+    const auto result =
+        diagnose_recorded(dir, link_replica(dir, "variant.py", variant), {"--only", "survey"});
     CHECK(contains(words_of(result), "Instead of polling") == (variant == "polls"));
     CHECK_FALSE(contains(file_contents(dir / "troupe-failures/index.html"), "`"));
   }

@@ -1,6 +1,7 @@
 #include "app/sim/runs/process_run.hpp"
 
 #include "app/sim/processes/process_cluster.hpp"
+#include "app/sim/runs/cluster_starter.hpp"
 #include "app/sim/system/parallel.hpp"
 #include "app/sim/system/scratch_directory.hpp"
 #include "testkit/course/chaos_scenario.hpp"
@@ -101,16 +102,15 @@ class process_run final : process_listener {
   bool is_virtual() const { return plan_.mode != run_mode::real; }
 
   std::unique_ptr<process_cluster> start_cluster() {
-    auto cluster =
-        process_cluster::start({.program = settings_.replica,
-                                .transport = transport_of(scenario_),
-                                .replicas = scenario_.replicas,
-                                .seed = plan_.seed,
-                                .virtual_time = is_virtual(),
-                                .guard = settings_.guard,
-                                .stop_fd = settings_.stop_fd,
-                                .environment = [this](replica_id id) { return environment_of(id); }},
-                               *this);
+    auto cluster = cluster_starter({.program = settings_.replica,
+                                    .transport = transport_of(scenario_),
+                                    .replicas = scenario_.replicas,
+                                    .seed = plan_.seed,
+                                    .virtual_time = is_virtual(),
+                                    .guard = settings_.guard,
+                                    .stop_fd = settings_.stop_fd,
+                                    .environment = [this](replica_id id) { return environment_of(id); }},
+                                   *this);
     if (is_virtual())
       start_ = cluster->now();
     return cluster;
