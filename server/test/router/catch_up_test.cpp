@@ -42,7 +42,7 @@ class restarted_node {
   }
   void add_session(replica_id member, std::string session, std::string replaces,
                    std::uint32_t version = store::latest_cluster_version) {
-    add(cluster::open_session{member, "n" + to_string(member), std::move(replaces), version},
+    add(cluster::open_session{member, member == own_id ? "alpha" : "beta", std::move(replaces), version},
         std::move(session));
   }
   void add_own_session() { add_session(own_id, "new", "old"); }
@@ -51,7 +51,7 @@ class restarted_node {
 
   router::effects step(router::input input) {
     auto effects = node.step(now, std::move(input));
-    REQUIRE(!effects.fatal_error);
+    REQUIRE_MESSAGE(!effects.fatal_error, effects.fatal_error.value_or(""));
     for (auto& write : effects.snapshot_parts)
       mailbox_.emplace_back(actors::snapshot_written{storage_.write(std::move(write.part))});
     if (const auto status = effects.responses ? effects.responses->status : effects.status)
@@ -132,7 +132,7 @@ TEST_CASE("a member is refused for the version of its running process, and not f
   cluster::status_report report;
   report.applied = report.stored = log_index{3};
   std::string expected;
-  SUBCASE("it runs 0.7.0") { expected = cluster::outdated_peer_error("n" + to_string(other_id)); }
+  SUBCASE("it runs 0.7.0") { expected = cluster::outdated_peer_error("beta"); }
   SUBCASE("it has yet to open its session") { report.is_catching_up.value = true; }
   SUBCASE("this node has yet to apply that session") { report.applied = log_index{4}; }
   SUBCASE("it has opened its session, and now reloads its data") { report.stored = log_index{4}; }
