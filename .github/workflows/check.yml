@@ -6,9 +6,13 @@ on:
 
 jobs:
   check:
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [core, server, lint]
     uses: ./.github/workflows/run.yml
-    with: {command: .ci/run}
-  # The job above uses Debian 12, with Redis 7.0. Debian 13 has newer libraries, and Redis 8.0.
+    with: {command: ".ci/run ${{ matrix.group }}"}
+  # The jobs above use Debian 12, with Redis 7.0. Debian 13 has newer libraries, and Redis 8.0.
   debian-13:
     strategy:
       fail-fast: false

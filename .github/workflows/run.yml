@@ -28,7 +28,7 @@ jobs:
         run: apt-get install -y -qq clang-22
       - uses: mamba-org/setup-micromamba@v3
       - uses: actions/checkout@v7
-        with: {fetch-depth: 0} # scripts/lint --new and --recent need the history
+        with: {fetch-depth: 0} # scripts/lint --new needs the history
       - run: scripts/toolchain /usr/local
       - uses: actions/cache@v6
         with:

@@ -10,6 +10,7 @@ jobs:
       fail-fast: false
       matrix:
         command:
+          - .ci/server
           - .ci/without-server
           - .ci/other-toolchain
           - scripts/test asan
