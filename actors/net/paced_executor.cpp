@@ -13,8 +13,7 @@ namespace troupe::net {
 
 class paced_executor::queue : public asio::execution_context::service {
  public:
-  // NOLINTNEXTLINE(clang-diagnostic-exit-time-destructors): it is empty, and Asio uses only its address
-  static inline asio::execution_context::id id;
+  using key_type = queue; ///< identifies the service; a static `id` would have a destructor
 
   explicit queue(asio::execution_context& owner) : service(owner) {}
 

@@ -79,7 +79,9 @@ std::string status_keeper::describe_wait() const {
 
 std::string status_keeper::describe_link_to_leader() const {
   const auto* const leader = node_.leads() ? nullptr : node_.members.find_any(node_.raft.leader);
-  const auto failure = leader ? node_.connections.at(leader->endpoint()).failure : "";
+  if (leader == nullptr)
+    return "";
+  const auto failure = node_.connections.at(leader->endpoint()).failure;
   return failure.empty() ? ""
                          : fmt::format("this node cannot reach its leader {} at {} ({})", leader->name,
                                        leader->address, failure);
