@@ -98,8 +98,8 @@ function(troupe_test_sources program group)
   if(runs) # the definitions are absolute paths, with which ccache cannot share a result between checkouts
     target_compile_definitions(${objects} PRIVATE ${definitions})
   endif()
-  if(arg_OPTIMIZE AND CMAKE_BUILD_TYPE STREQUAL Release)
-    target_compile_options(${objects} PRIVATE -O1)
+  if(arg_OPTIMIZE)
+    target_compile_options(${objects} PRIVATE $<$<CONFIG:Release>:-O1>) # the sanitizers keep their own level
     troupe_precompile(${objects} ${arg_PRECOMPILE})
   else()
     troupe_precompile(${objects} ${arg_PRECOMPILE} UNOPTIMIZED)
