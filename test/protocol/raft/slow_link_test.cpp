@@ -5,7 +5,6 @@
 namespace troupe::test::raft_slow_link_test {
 
 using raft::progress_kind;
-using raft::role_kind;
 
 /// Reports progress ten times per second until the role changes, or for `limit`. Returns the whole seconds.
 std::int64_t seconds_in_role(core_fixture& node, std::size_t peer, progress_kind kind,
