@@ -1,5 +1,7 @@
 #include "actors/net/authorities.hpp"
 
+#include "actors/net/tls.hpp"
+
 #include <openssl/err.h>
 #include <openssl/sha.h>
 
@@ -9,6 +11,7 @@
 #include <ctime>
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace troupe::net {
@@ -18,13 +21,13 @@ namespace {
 /// It travels in the session's application data, and so in the encrypted tickets.
 struct verified_chain {
   std::int64_t expiry = INT64_MAX; ///< of the certificate that expires first, in seconds since the Unix epoch
-  authority_set authorities;
+  chain_keys keys;
 };
 
 bool store_chain(SSL_SESSION* session, const verified_chain& chain) {
   std::string bytes(reinterpret_cast<const char*>(&chain.expiry), sizeof chain.expiry);
-  for (const auto& key : chain.authorities)
-    bytes += key;
+  for (const auto& key : chain.keys.all)
+    bytes += static_cast<char>(chain.keys.trusted.contains(key)) + key;
   return SSL_SESSION_set1_ticket_appdata(session, bytes.data(), bytes.size()) == 1;
 }
 
@@ -37,8 +40,12 @@ verified_chain load_chain(SSL_SESSION* session) {
     return chain;
   std::memcpy(&chain.expiry, data, sizeof chain.expiry);
   const std::string_view bytes(static_cast<const char*>(data), size);
-  for (auto at = sizeof chain.expiry; at < size; at += SHA256_DIGEST_LENGTH)
-    chain.authorities.emplace(bytes.substr(at, SHA256_DIGEST_LENGTH));
+  for (auto at = sizeof chain.expiry; at < size; at += 1 + SHA256_DIGEST_LENGTH) {
+    const auto key = bytes.substr(at + 1, SHA256_DIGEST_LENGTH);
+    chain.keys.all.emplace(key);
+    if (bytes[at] != 0)
+      chain.keys.trusted.emplace(key);
+  }
   return chain;
 }
 
@@ -58,8 +65,9 @@ int verify_and_record(X509_STORE_CTX* verifier, void*) {
     std::tm end{};
     ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end);
     chain.expiry = std::min<std::int64_t>(chain.expiry, ::timegm(&end));
+    chain.keys.all.insert(key_digest(certificate));
     if (n >= X509_STORE_CTX_get_num_untrusted(verifier))
-      chain.authorities.insert(key_digest(certificate));
+      chain.keys.trusted.insert(key_digest(certificate));
   }
   auto* const session = SSL_get_session(
       static_cast<SSL*>(X509_STORE_CTX_get_ex_data(verifier, SSL_get_ex_data_X509_STORE_CTX_idx())));
@@ -89,16 +97,27 @@ std::vector<certificate_ptr> trusted_certificates(SSL_CTX* tls) {
   return certificates;
 }
 
+bool has_signed(const X509* issuer, X509* certificate) {
+  if (X509_NAME_cmp(X509_get_subject_name(issuer), X509_get_issuer_name(certificate)) != 0)
+    return false;
+  ERR_set_mark(); // Asio would report a failed verification later
+  const bool is_signed = X509_verify(certificate, X509_get0_pubkey(issuer)) == 1;
+  ERR_pop_to_mark();
+  return is_signed;
+}
+
 } // namespace
+
+bool intersects(const authority_set& left, const authority_set& right) {
+  return std::ranges::any_of(left, [&](const std::string& key) { return right.contains(key); });
+}
 
 void record_verified_chains(SSL_CTX* tls) {
   SSL_CTX_set_cert_verify_callback(tls, verify_and_record, nullptr);
   SSL_CTX_set_session_ticket_cb(tls, nullptr, judge_ticket, nullptr);
 }
 
-authority_set authorities_of(const SSL* connection) {
-  return load_chain(SSL_get_session(connection)).authorities;
-}
+chain_keys chain_of(const SSL* connection) { return load_chain(SSL_get_session(connection)).keys; }
 
 authority_set trusted_authorities(SSL_CTX* tls) {
   authority_set keys;
@@ -107,15 +126,29 @@ authority_set trusted_authorities(SSL_CTX* tls) {
   return keys;
 }
 
-bool shares_authority(SSL_CTX* tls, SSL_CTX* other) {
-  const auto others = trusted_certificates(other);
-  bool is_shared = false;
-  for (const auto& own : trusted_certificates(tls))
-    for (const auto& theirs : others)
-      is_shared = is_shared || key_digest(own.get()) == key_digest(theirs.get()) ||
-                  X509_verify(own.get(), X509_get0_pubkey(theirs.get())) == 1;
-  ERR_clear_error(); // Asio would report the failed verifications later
-  return is_shared;
+authority_set accepted_authorities(SSL_CTX* tls, SSL_CTX* other) {
+  auto issuers = trusted_certificates(tls);
+  auto candidates = trusted_certificates(other);
+  for (const auto* const chain : {intermediates_of(tls), intermediates_of(other)})
+    for (int n = 0; n < sk_X509_num(chain); ++n)
+      if (X509* const certificate = sk_X509_value(chain, n); X509_up_ref(certificate) == 1)
+        candidates.emplace_back(certificate, X509_free);
+  authority_set keys;
+  while (!issuers.empty()) {
+    const auto issuer = std::move(issuers.back());
+    issuers.pop_back();
+    keys.insert(key_digest(issuer.get()));
+    for (auto& candidate : candidates)
+      if (candidate && has_signed(issuer.get(), candidate.get()))
+        issuers.push_back(std::exchange(candidate, certificate_ptr(nullptr, X509_free)));
+  }
+  return keys;
+}
+
+std::string describe_verify_error(int result) {
+  if (result == excluded_chain)
+    return "it is valid both for a client and for a peer, so --tls-ca and --peer-certs share a CA";
+  return X509_verify_cert_error_string(result);
 }
 
 } // namespace troupe::net

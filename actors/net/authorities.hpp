@@ -11,13 +11,26 @@ namespace troupe::net {
 /// Identifies each CA by the SHA-256 of its public key, which a renewal of its certificate keeps.
 using authority_set = std::set<std::string>;
 
+/// The keys in a verified chain. Both sets are empty if the other end has shown no certificate.
+struct chain_keys {
+  authority_set trusted; ///< those from the CA file
+  authority_set all;
+};
+
+bool intersects(const authority_set& left, const authority_set& right);
+
 /// Makes each session record the chain that its first handshake has verified. A resumption verifies nothing,
 /// so the context declines it once a certificate of that chain has expired.
 void record_verified_chains(SSL_CTX* tls);
-/// Returns the trusted CAs in the chain of the other end; none if it has shown no certificate.
-authority_set authorities_of(const SSL* connection);
+chain_keys chain_of(const SSL* connection);
 authority_set trusted_authorities(SSL_CTX* tls);
-/// Whether `tls` trusts a CA that `other` trusts too, or that one of `other` has signed.
-bool shares_authority(SSL_CTX* tls, SSL_CTX* other);
+/// Returns the CAs whose certificates `tls` accepts: those that it trusts, and all below them that either
+/// context has in its CA file or in its own chain.
+authority_set accepted_authorities(SSL_CTX* tls, SSL_CTX* other);
+
+/// The result for a chain that is valid, but has a key that `certified_streams::exclusion` rules out.
+inline constexpr int excluded_chain = X509_V_ERR_APPLICATION_VERIFICATION;
+/// @param result  one of X509_V_ERR_*
+std::string describe_verify_error(int result);
 
 } // namespace troupe::net

@@ -14,19 +14,32 @@ namespace {
 struct entry {
   const asio::ssl::context* tls; ///< null once the stream is due to be reset
   std::string name;
-  authority_set authorities;
+  chain_keys chain;
   asio::ip::tcp::socket::executor_type executor;
 
   bool is_untrusted(const asio::ssl::context& context, const authority_set& trusted) const {
-    return tls == &context && !std::ranges::includes(trusted, authorities);
+    return tls == &context && !std::ranges::includes(trusted, chain.trusted);
+  }
+  bool uses_any(const asio::ssl::context& context, const authority_set& keys) const {
+    return tls == &context && intersects(chain.all, keys);
   }
 };
 
-std::mutex entries_mutex;
+struct excluded_keys {
+  const asio::ssl::context* tls = nullptr;
+  authority_set keys;
+};
+
+std::mutex entries_mutex; ///< also guards the exclusions
 
 /// It is never destroyed, because the threads of a node may run during `exit`.
 std::map<stream*, entry>& entries() {
   static auto* const all = new std::map<stream*, entry>;
+  return *all;
+}
+
+std::map<const exclusion*, excluded_keys>& exclusions() {
+  static auto* const all = new std::map<const exclusion*, excluded_keys>;
   return *all;
 }
 
@@ -41,13 +54,34 @@ void reset_if_due(stream* open) {
     ::shutdown(open->socket().native_handle(), SHUT_RDWR);
 }
 
+void schedule_reset(stream* open, entry& other_end) {
+  other_end.tls = nullptr;
+  asio::post(other_end.executor, [open] { reset_if_due(open); });
+}
+
 } // namespace
 
-void add(stream& opened, const asio::ssl::context& tls, authority_set authorities) {
-  entry added{&tls, opened.peer_common_name().value_or(""), std::move(authorities),
-              opened.socket().get_executor()};
+exclusion::~exclusion() {
   const std::lock_guard lock(entries_mutex);
+  exclusions().erase(this);
+}
+
+void exclusion::set(const asio::ssl::context& tls, authority_set keys) {
+  const std::lock_guard lock(entries_mutex);
+  for (auto& [open, other_end] : entries())
+    if (other_end.uses_any(tls, keys))
+      schedule_reset(open, other_end);
+  exclusions()[this] = {&tls, std::move(keys)};
+}
+
+bool add(stream& opened, const asio::ssl::context& tls, chain_keys chain) {
+  entry added{&tls, opened.peer_common_name().value_or(""), std::move(chain), opened.socket().get_executor()};
+  const std::lock_guard lock(entries_mutex);
+  for (const auto& [owner, excluded] : exclusions())
+    if (added.uses_any(*excluded.tls, excluded.keys))
+      return false;
   entries().emplace(&opened, std::move(added));
+  return true;
 }
 
 void remove(stream& closing) {
@@ -76,10 +110,13 @@ std::set<std::string> untrusted_names(const asio::ssl::context& tls, const autho
 void reset_untrusted(const asio::ssl::context& tls, const authority_set& trusted) {
   const std::lock_guard lock(entries_mutex);
   for (auto& [open, other_end] : entries())
-    if (other_end.is_untrusted(tls, trusted)) {
-      other_end.tls = nullptr;
-      asio::post(other_end.executor, [due = open] { reset_if_due(due); });
-    }
+    if (other_end.is_untrusted(tls, trusted))
+      schedule_reset(open, other_end);
+}
+
+bool uses_any(const asio::ssl::context& tls, const authority_set& keys) {
+  const std::lock_guard lock(entries_mutex);
+  return std::ranges::any_of(entries(), [&](const auto& open) { return open.second.uses_any(tls, keys); });
 }
 
 } // namespace troupe::net::certified_streams

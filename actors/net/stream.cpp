@@ -16,6 +16,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <expected>
 #include <mutex>
 
 namespace troupe::net {
@@ -86,7 +87,7 @@ class verify_category final : public boost::system::error_category {
 
   const char* name() const noexcept override { return "x509"; }
   std::string message(int result) const override {
-    return fmt::format("certificate verify failed: {}", X509_verify_cert_error_string(result));
+    return fmt::format("certificate verify failed: {}", describe_verify_error(result));
   }
 };
 
@@ -122,18 +123,20 @@ bool set_expected_host(SSL* ssl, const std::string& host) {
   return !host.empty() && X509_VERIFY_PARAM_set1_host(parameters, host.data(), host.size()) == 1;
 }
 
-/// Returns null if the context was replaced during the handshake, by one that does not trust the other end.
-std::unique_ptr<stream> complete_handshake(tls_stream socket, asio::ssl::context& tls) {
+/// Fails with one of X509_V_ERR_* if the chain is excluded, or if the context was replaced during the
+/// handshake, by one that does not trust the other end. This also judges resumed sessions.
+std::expected<std::unique_ptr<stream>, int> complete_handshake(tls_stream socket, asio::ssl::context& tls) {
   const SSL* const connection = socket.native_handle();
-  auto authorities = authorities_of(connection);
-  auto established = std::make_unique<socket_stream<tls_stream>>(std::move(socket));
-  if (authorities.empty())
+  auto chain = chain_of(connection);
+  std::unique_ptr<stream> established = std::make_unique<socket_stream<tls_stream>>(std::move(socket));
+  if (chain.all.empty())
     return established;
   const std::lock_guard lock(tls_context_mutex);
   if (SSL_get_SSL_CTX(connection) != tls.native_handle() &&
-      !std::ranges::includes(trusted_authorities(tls.native_handle()), authorities))
-    return nullptr;
-  certified_streams::add(*established, tls, std::move(authorities));
+      !std::ranges::includes(trusted_authorities(tls.native_handle()), chain.trusted))
+    return std::unexpected(X509_V_ERR_CERT_UNTRUSTED);
+  if (!certified_streams::add(*established, tls, std::move(chain)))
+    return std::unexpected(excluded_chain);
   return established;
 }
 
@@ -149,8 +152,8 @@ void start_handshake(const std::shared_ptr<tls_stream>& socket, asio::ssl::conte
     timeout->cancel();
     if (!error) {
       auto established = complete_handshake(std::move(*socket), tls);
-      error = established ? error : verify_error(X509_V_ERR_CERT_UNTRUSTED);
-      return done(std::move(established), error);
+      return established ? done(std::move(*established), error)
+                         : done(nullptr, verify_error(established.error()));
     }
     const auto result = SSL_get_verify_result(socket->native_handle());
     done(nullptr, result == X509_V_OK ? error : verify_error(result));

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 
 #include <system_error>
 
@@ -41,6 +42,20 @@ bool has_bad_end_line(const boost::system::error_code& error) {
 /// intermediate. As a flag of the store, this would also shorten the chain that OpenSSL sends.
 void trust_intermediates(X509_VERIFY_PARAM* parameters) {
   X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN);
+}
+
+/// A peer both dials and listens. OpenSSL checks only the usage for this connection, so it would admit a
+/// certificate, or all those of an intermediate CA, that their issuer has restricted to clients.
+int require_both_usages(int is_valid, X509_STORE_CTX* verifier) {
+  const int depth = X509_STORE_CTX_get_error_depth(verifier);
+  if (is_valid != 1 || (depth > 0 && depth >= X509_STORE_CTX_get_num_untrusted(verifier)))
+    return is_valid;
+  for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT})
+    if (X509_check_purpose(X509_STORE_CTX_get_current_cert(verifier), purpose, depth > 0 ? 1 : 0) <= 0) {
+      X509_STORE_CTX_set_error(verifier, X509_V_ERR_INVALID_PURPOSE);
+      return 0;
+    }
+  return 1;
 }
 
 } // namespace
@@ -93,8 +108,10 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
 }
 
 asio::ssl::context make_peer_tls_context(const tls_files& files) {
-  return make_tls_context(files, asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert,
-                          TLS1_3_VERSION);
+  constexpr auto mode = asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert;
+  auto context = make_tls_context(files, mode, TLS1_3_VERSION);
+  SSL_CTX_set_verify(context.native_handle(), mode, require_both_usages);
+  return context;
 }
 
 std::string common_name(const X509* certificate) {

@@ -25,14 +25,6 @@ bool is_valid_for(asio::ssl::context& tls, const std::string& name) {
          X509_check_ip_asc(certificate, name.c_str(), 0) == 1;
 }
 
-/// Throws usage_error if a client's certificate could pass for a peer's. Either context may be null.
-void check_separate_authorities(asio::ssl::context* clients, asio::ssl::context* peers) {
-  if (clients && peers && net::shares_authority(clients->native_handle(), peers->native_handle()))
-    throw usage_error("--tls-ca and --peer-certs share a CA, so any client with a certificate could join the "
-                      "cluster. Issue the clients' certificates from a CA of their own: troupe-admin "
-                      "certificates NEW-DIRECTORY NAME...");
-}
-
 /// Whether the cluster stores passwords for the user, which may be null. A node then ignores its own.
 bool has_stored_passwords(const store::user_ptr& user) { return user && !user->has_nopass; }
 
@@ -67,6 +59,7 @@ credentials::credentials(const server_arguments& arguments, const actors::host& 
     peer_.summary = net::summarize(*peer_.context);
   }
   check_separate_authorities(client_tls(), peer_tls());
+  exclude_each_other();
   if (const auto& path = arguments.password_file; !path.empty() && !net::watched_files::is_stream(path)) {
     add_group("password file", {path}, std::bind_front(&credentials::reload_password, this, path));
     reload_password(path);
@@ -136,6 +129,27 @@ void credentials::reload_changed() {
   update_problems();
 }
 
+void credentials::check_separate_authorities(asio::ssl::context* clients, asio::ssl::context* peers) {
+  if (!clients || !peers)
+    return;
+  const auto of_clients = net::accepted_authorities(clients->native_handle(), peers->native_handle());
+  const auto of_peers = net::accepted_authorities(peers->native_handle(), clients->native_handle());
+  if (net::intersects(of_clients, of_peers) || net::certified_streams::uses_any(*peer_tls(), of_clients) ||
+      net::certified_streams::uses_any(*client_tls(), of_peers))
+    throw usage_error(
+        "--tls-ca and --peer-certs share a CA, or a CA of one is above a CA of the other, so a client with a "
+        "certificate could join the cluster. Issue the clients' certificates from a CA of their own, and "
+        "give only that to --tls-ca: troupe-admin certificates NEW-DIRECTORY NAME...");
+}
+
+void credentials::exclude_each_other() {
+  if (!client_.context || !peer_.context)
+    return;
+  auto &clients = *client_.context, &peers = *peer_.context;
+  peer_.other_port.set(peers, net::accepted_authorities(clients.native_handle(), peers.native_handle()));
+  client_.other_port.set(clients, net::accepted_authorities(peers.native_handle(), clients.native_handle()));
+}
+
 void credentials::reload_client_tls(const net::tls_files& files) {
   auto context = common::client_listener_tls(files).value();
   net::check_client_port_certificate(context, files);
@@ -151,6 +165,7 @@ void credentials::reload_client_tls(const net::tls_files& files) {
                     files.certificate, fmt::join(current, ", ")));
   client_.summary = std::move(summary);
   net::replace_tls_context(*client_.context, std::move(context));
+  exclude_each_other();
 }
 
 void credentials::reload_peer_tls(const net::tls_files& files, const std::string& node_name) {
@@ -164,6 +179,7 @@ void credentials::reload_peer_tls(const net::tls_files& files, const std::string
     has_refused_peer_files_ = true;
     throw;
   }
+  exclude_each_other();
   has_refused_peer_files_ = false;
   peer_.summary = std::move(summary);
 }

@@ -2,6 +2,7 @@
 // The certificates and the password of a node, which change while it runs.
 
 #include "actors/net/certificate_checks.hpp"
+#include "actors/net/certified_streams.hpp"
 #include "actors/net/peer_trust.hpp"
 #include "actors/net/watched_files.hpp"
 #include "server/app/process/listeners.hpp"
@@ -51,9 +52,15 @@ class credentials {
   struct tls_endpoint {
     std::optional<asio::ssl::context> context;
     net::certificate_summary summary;
+    net::certified_streams::exclusion other_port; ///< of the CAs that the other endpoint accepts
   };
 
   void add_group(std::string description, std::vector<std::string> paths, std::function<void()> load);
+  /// Throws usage_error if a client's certificate could pass for a peer's with these contexts, as far as
+  /// their files and the open connections show. Either context may be null.
+  void check_separate_authorities(asio::ssl::context* clients, asio::ssl::context* peers);
+  /// Makes each port refuse the chains that show a link which is not in the files.
+  void exclude_each_other();
   void reload_client_tls(const net::tls_files& files);
   void reload_peer_tls(const net::tls_files& files, const std::string& node_name);
   void reload_password(const std::string& path);

@@ -1,5 +1,6 @@
 """What certificates and passwords allow by default, and what a reload of them takes away."""
 import contextlib
+import re
 import shutil
 import signal
 import socket
@@ -156,6 +157,124 @@ def test_a_reload_does_not_give_clients_and_peers_one_ca(cluster, ca, changed):
     (cluster.directory / changed / "ca.pem").write_text((ca / "ca.pem").read_text() + (peers / "ca.pem").read_text())
     await_log(node, "cannot reload|reloaded")
     assert SHARED in node.output()
+
+
+class Hierarchy:
+    """The CAs root, middle and team, each signed by the one before, and sibling, which root has signed."""
+
+    def __init__(self, cluster):
+        self.cluster, self.directory = cluster, cluster.directory / "hierarchy"
+        self.directory.mkdir()
+        for name, issuer in ("root", None), ("middle", "root"), ("team", "middle"), ("sibling", "root"):
+            self.issue(name, issuer)
+
+    def __truediv__(self, name):
+        return self.directory / name
+
+    def issue(self, name, issuer, *options):
+        """Creates `name`.pem, and a key unless the options name one."""
+        key = [] if "-key" in options else ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
+                                            "-keyout", self / f"{name}.key"]
+        signer = ["-CA", self / f"{issuer}.pem", "-CAkey", self / f"{issuer}.key"] if issuer else []
+        self.cluster.run("openssl", "req", "-x509", "-subj", f"/CN={name}", "-out", self / f"{name}.pem", *key, *signer,
+                         *options)
+
+    def join(self, file, *names):
+        (self / f"{file}.pem").write_text("".join((self / f"{name}.pem").read_text() for name in names))
+
+    def node(self, peers, clients, chain=()):
+        """The first of two nodes, which trusts one CA on each port. `chain` follows its peer certificate."""
+        self.issue("a1", [*chain, peers][0])
+        self.issue("127.0.0.1", clients)
+        for file, *names in ("a1", "a1", *chain), ("ca", peers), ("clients", clients):
+            self.join(file, *names)
+        return self.cluster.add_group("a", "--peer-certs", self.directory, "--tls-cert", self / "127.0.0.1.pem", "--tls-key",
+                                      self / "127.0.0.1.key", "--tls-ca", self / "clients.pem", numbers=[1, 2])[0]
+
+    def holder(self, *chain, options=()):
+        """The context for a new certificate of the first of these CAs, which sends them all."""
+        self.issue("holder", chain[0], *options)
+        self.join("holder", "holder", *chain)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.load_cert_chain(self / "holder.pem", self / "holder.key")
+        return context
+
+
+@pytest.fixture
+def hierarchy(cluster):
+    return Hierarchy(cluster)
+
+
+def await_refusal(node, context, port, reason):
+    with contextlib.suppress(OSError), connect(context, port) as client:
+        ask(client, "PING")
+    node.cluster.wait("the refusal", lambda: re.search(f"on port {port} failed: .*{reason}", node.output()), seconds=10)
+
+
+@pytest.mark.parametrize("peers, clients, chain", [("middle", "root", []), ("team", "root", ["team", "middle"]),
+                                                   ("root", "team", ["middle"]), ("sibling", "team", ["crossed"])])
+def test_a_node_does_not_start_if_its_files_link_the_two_cas(hierarchy, peers, clients, chain):
+    hierarchy.issue("crossed", "sibling")
+    if chain == ["crossed"]:  # both CAs have signed one intermediate
+        hierarchy.issue("again", "team", "-key", hierarchy / "crossed.key", "-subj", "/CN=crossed")
+    node = hierarchy.node(peers, clients, chain)
+    if chain == ["crossed"]:
+        hierarchy.join("127.0.0.1", "127.0.0.1", "again")
+    await_log(node.start(may_exit=True), f"{SHARED}|listening")
+    assert SHARED in node.output() and node.await_exit() == 2
+
+
+def test_a_reload_does_not_give_clients_the_root_of_the_peers(hierarchy):
+    node = hierarchy.node("middle", "sibling").start()
+    await_log(node, "listening for peers")
+    hierarchy.join("clients", "sibling", "root")
+    node.child.send_signal(signal.SIGHUP)
+    await_log(node, "cannot reload|reloaded")
+    assert SHARED in node.output()
+
+
+def test_clients_and_peers_can_have_two_cas_of_one_root(hierarchy):
+    node = hierarchy.node("team", "sibling", ["team", "middle", "root"]).start()
+    await_log(node, "listening for peers")
+    with connect(hierarchy.holder("sibling", "root"), node.port) as client:
+        assert ask(client, "PING") == "+PONG\r\n"
+    await_refusal(node, hierarchy.holder("sibling", "root"), node.port + 10000, "certificate verify failed")
+
+
+@pytest.mark.parametrize("is_reloaded", [False, True])
+@pytest.mark.parametrize("peers, clients", [("root", "team"), ("team", "root")])
+def test_no_chain_is_valid_on_both_ports_through_a_ca_that_is_in_no_file(hierarchy, peers, clients, is_reloaded):
+    hierarchy.issue("other", None)
+    node = hierarchy.node(peers, "other" if is_reloaded else clients).start()
+    await_log(node, "listening for peers")
+    if is_reloaded:
+        hierarchy.join("clients", clients)
+        node.child.send_signal(signal.SIGHUP)
+        await_log(node, "reloaded the TLS certificates")
+    await_refusal(node, hierarchy.holder("team", "middle"), node.port + (10000 if peers == "root" else 0), SHARED)
+
+
+def test_a_reload_does_not_make_a_peer_of_a_connected_client(hierarchy):
+    hierarchy.issue("other", None)
+    node = hierarchy.node("other", "root").start()
+    await_log(node, "listening for peers")
+    with connect(hierarchy.holder("team", "middle"), node.port) as client:
+        assert ask(client, "PING")
+        hierarchy.join("ca", "other", "team")
+        node.child.send_signal(signal.SIGHUP)
+        await_log(node, "(cannot reload|reloaded).* peer certificates")
+        assert SHARED in node.output() and ask(client, "PING")
+
+
+@pytest.mark.parametrize("restricted", ["certificate", "intermediate"])
+def test_a_certificate_that_is_only_for_clients_is_no_peer(hierarchy, restricted):
+    only_clients = ["-addext", "extendedKeyUsage=clientAuth"]
+    hierarchy.issue("below", "team", *(only_clients if restricted == "intermediate" else []))
+    node = hierarchy.node("team", "sibling").start()
+    await_log(node, "listening for peers")
+    context = hierarchy.holder("below", options=only_clients if restricted == "certificate" else [])
+    await_refusal(node, context, node.port + 10000, "certificate purpose")
 
 
 # ---- Replacing the peers' CA
