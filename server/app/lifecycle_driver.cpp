@@ -9,11 +9,14 @@
 #include "server/disk/backup_manifest.hpp"
 #include "server/peer/identity_check.hpp"
 #include "server/store/dispatch/command_info.hpp"
+#include "server/store/text/numbers.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <filesystem>
 #include <random>
+#include <set>
 
 namespace troupe::app {
 
@@ -53,9 +56,38 @@ void refuse_backup_before_locking(const std::string& directory) {
   disk::refuse_backup(files);
 }
 
+/// Whether the path is the default directory of some port, and has data that no process is serving.
+bool is_stopped_default(const std::filesystem::path& path) {
+  constexpr std::string_view prefix = "troupe-";
+  const auto name = path.filename().string();
+  std::error_code unreadable; // then it is another user's
+  return name.starts_with(prefix) && store::parse_integer(name.substr(prefix.size())) &&
+         std::filesystem::exists(path / disk::identity_name, unreadable) &&
+         !disk::posix_file_system(path, disk::posix_file_system::access::unlocked)
+              .is_locked_by_other_process();
+}
+
+/// The default directory is named after the port, so a server whose port has changed would start empty.
+void refuse_new_default_beside_stopped(const std::filesystem::path& directory) {
+  std::error_code error; // a folder that cannot be listed may still be usable
+  if (std::filesystem::exists(directory, error))
+    return;
+  std::set<std::string> stopped;
+  for (const auto& entry : std::filesystem::directory_iterator(directory.parent_path(), error))
+    if (is_stopped_default(entry.path()))
+      stopped.insert(entry.path().filename().string());
+  if (!stopped.empty())
+    throw usage_error(fmt::format(
+        "this --port has no data in {}, but a stopped server has: {}. To serve that data, add --data {}. To "
+        "start another, empty server, add --data {}",
+        directory.parent_path().string(), fmt::join(stopped, ", "), *stopped.begin(),
+        directory.filename().string()));
+}
+
 /// The user has not named the default directory, so an error says how to choose another one.
 void require_usable_default(const std::string& directory) {
   try {
+    refuse_new_default_beside_stopped(directory);
     const disk::posix_file_system locked(directory, disk::posix_file_system::access::exclusive);
   } catch (const disk::disk_error& error) {
     throw usage_error(fmt::format("{}. That is the default data directory for this --port. Choose another "
@@ -223,7 +255,7 @@ disk::serving_node in_memory_node() {
 std::optional<disk::serving_node> open_data_directory(server_arguments& arguments, process_services& services,
                                                       shutdown_latch& shutdown) {
   refuse_backup_before_locking(arguments.data_dir);
-  if (arguments.is_data_dir_default)
+  if (std::exchange(arguments.is_data_dir_default, false)) // a node that rejoins keeps its choice
     require_usable_default(arguments.data_dir);
   while (!shutdown.is_set()) {
     disk::posix_file_system files(arguments.data_dir, disk::posix_file_system::access::exclusive);
