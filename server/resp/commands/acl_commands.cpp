@@ -159,8 +159,7 @@ void log(local_context& ctx) {
   if (reject_extra_arguments(ctx))
     return;
   if (ctx.args.size() == 3 && equals_ignore_case(ctx.args[2], "RESET"))
-    return run_on_all_nodes(ctx, cluster::reset_acl_log{},
-                            [](store::reply& out, const cluster::client_result&) { out.ok(); });
+    return confirm_on_all_nodes(ctx, cluster::reset_acl_log{});
   constexpr std::int64_t default_count = 10;
   const auto count = ctx.args.size() == 3 ? store::parse_integer(ctx.args[2]) : default_count;
   if (!count)

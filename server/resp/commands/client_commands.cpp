@@ -137,8 +137,6 @@ std::string parse_ids(arg_span args, cluster::client_filter& filter) {
 
 // ---- replies
 
-void reply_ok(store::reply& out, const cluster::client_result&) { out.ok(); }
-
 void reply_count(store::reply& out, const cluster::client_result& result) {
   out.integer(static_cast<std::int64_t>(result.count));
 }
@@ -205,10 +203,10 @@ void pause(local_context& ctx) {
     return ctx.reply.error("ERR timeout is not an integer or out of range");
   if (*ms < 0)
     return ctx.reply.error("ERR timeout is negative");
-  run_on_all_nodes(ctx, cluster::pause_clients{*ms, writes_only}, reply_ok);
+  confirm_on_all_nodes(ctx, cluster::pause_clients{*ms, writes_only});
 }
 
-void unpause(local_context& ctx) { run_on_all_nodes(ctx, cluster::unpause_clients{}, reply_ok); }
+void unpause(local_context& ctx) { confirm_on_all_nodes(ctx, cluster::unpause_clients{}); }
 
 using enum store::command_flag;
 using store::no_keys;

@@ -3,7 +3,11 @@
 #include "protocol/overloaded.hpp"
 #include "server/resp/dispatch/client_access.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
+#include <ranges>
 
 namespace troupe::resp {
 
@@ -100,7 +104,20 @@ cluster::client_result run_client_operation(server_state& server, const cluster:
   return std::visit(run, operation);
 }
 
-void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, result_formatter format) {
+namespace {
+
+void reply_confirmation(store::reply& out, const cluster::client_result& missed) {
+  if (missed.lines.empty())
+    return out.ok();
+  out.error(
+      fmt::format("ERR No confirmation from {}. The command has taken effect on the other nodes. Repeat "
+                  "it when all nodes are reachable.",
+                  fmt::join(missed.lines | std::views::transform(&cluster::client_line::text), ", ")));
+}
+
+/// @param needs_all  the formatter gets the members that have not answered; see `peer_clients::query`
+void run_and_query(local_context& ctx, cluster::client_operation operation, result_formatter format,
+                   bool needs_all) {
   if (ctx.client.is_closed()) // evicted for the results of earlier commands in its transaction
     return;
   const bool may_ask_peers = may_act_beyond_node(ctx.server.node(), ctx.client);
@@ -109,11 +126,22 @@ void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, r
   if (!may_ask_peers && !only_reads)
     return ctx.reply.error(outdated_users_error(ctx.server.node()));
   auto local = run_client_operation(ctx.server, operation, &ctx.client);
-  if (!may_ask_peers || !ctx.server.peers().has_peer_to_query())
+  auto& peers = ctx.server.peers();
+  if (!may_ask_peers || !(needs_all ? peers.has_other_member() : peers.has_peer_to_query()))
     return format(ctx.reply, local);
   ctx.client.requests.partial_reply.add_gap(ctx.reply, ctx.position, std::move(local), std::move(format));
   ctx.server.clients().report_memory(ctx.client);
-  ctx.server.peers().query(ctx.client.id(), std::move(operation));
+  peers.query(ctx.client.id(), std::move(operation), needs_all);
+}
+
+} // namespace
+
+void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, result_formatter format) {
+  run_and_query(ctx, std::move(operation), std::move(format), false);
+}
+
+void confirm_on_all_nodes(local_context& ctx, cluster::client_operation operation) {
+  run_and_query(ctx, std::move(operation), reply_confirmation, true);
 }
 
 } // namespace troupe::resp

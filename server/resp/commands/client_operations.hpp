@@ -18,4 +18,8 @@ cluster::client_result run_client_operation(server_state& server, const cluster:
 /// @param format  may be called later, while the client still exists
 void run_on_all_nodes(local_context& ctx, cluster::client_operation operation, result_formatter format);
 
+/// Like `run_on_all_nodes`, for an operation without a result. Replies OK only if every member has confirmed
+/// it, and otherwise names the others in an error.
+void confirm_on_all_nodes(local_context& ctx, cluster::client_operation operation);
+
 } // namespace troupe::resp

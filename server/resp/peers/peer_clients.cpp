@@ -236,8 +236,8 @@ cluster::client_totals peer_clients::totals() const {
 
 // ---- queries
 
-void peer_clients::query(client_id client, cluster::client_operation operation) {
-  queries_.push_back({client, std::move(operation)});
+void peer_clients::query(client_id client, cluster::client_operation operation, bool names_missed) {
+  queries_.push_back({client, std::move(operation), names_missed});
 }
 
 void peer_clients::send_query(pending_query& query) {
@@ -261,6 +261,10 @@ std::optional<std::pair<client_id, cluster::client_result>> peer_clients::advanc
     return std::nullopt;
   auto done = std::move(queries_.front());
   queries_.pop_front();
+  if (done.names_missed)
+    for (const auto& member : node_.get_cluster_status().members)
+      if (member.id != self_ && !done.answered.contains(member.id))
+        done.result.lines.push_back({member.id.value, member.name});
   return std::pair{done.client, std::move(done.result)};
 }
 
@@ -282,8 +286,10 @@ void peer_clients::release_responses(replica_id id, peer& node) {
 
 void peer_clients::on_message(replica_id from, cluster::client_query_response& answer) {
   const auto query = std::ranges::find(queries_, answer.id, &pending_query::id);
-  if (query != queries_.end() && query->awaited.erase(from) > 0)
-    add_result(query->result, std::move(answer.result));
+  if (query == queries_.end() || query->awaited.erase(from) == 0)
+    return;
+  query->answered.insert(from);
+  add_result(query->result, std::move(answer.result));
 }
 
 } // namespace troupe::resp

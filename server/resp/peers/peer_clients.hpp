@@ -59,6 +59,8 @@ class peer_clients {
   bool has_responsive_peer() const;
   /// Whether CLIENT LIST and similar commands have a peer to `query`.
   bool has_peer_to_query() const { return !hides_peers_ && has_responsive_peer(); }
+  /// Whether a command that must reach every node has another one to reach, responsive or not.
+  bool has_other_member() const { return !hides_peers_ && !members_.empty(); }
   /// The peers' subscribers that `channels` does not count. Only scripts see them.
   const pubsub& hidden_channels() const { return hidden_channels_; }
   bool is_responsive(replica_id id) const { return peers_.contains(id) && peers_.at(id).feed.is_started(); }
@@ -77,7 +79,8 @@ class peer_clients {
   void on_subscription_changed(connection& client, cluster::subscription_kind kind, std::string_view name,
                                std::size_t count);
   /// Runs the operation on the peers. `advance_queries` returns the sum of their results.
-  void query(client_id client, cluster::client_operation operation);
+  /// @param names_missed  the result instead has a line with the name of each member that has not answered
+  void query(client_id client, cluster::client_operation operation, bool names_missed = false);
 
  private:
   /// This node's copy of a peer's counts. The counts themselves are in `pubsub`.
@@ -98,8 +101,10 @@ class peer_clients {
   struct pending_query {
     client_id client;
     cluster::client_operation operation;
+    bool names_missed = false;
     std::uint64_t id = 0; ///< 0: not sent yet
     std::set<replica_id> awaited{};
+    std::set<replica_id> answered{};
     int ticks = 0;
     cluster::client_result result{};
   };
