@@ -15,6 +15,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
                 troupe::router::node_setup setup, std::function<bool()> run_other_actors, host node_host);
   const char* name() const override { return "router"; }
   behavior_type make_behavior() override;
+  void on_exit() override;
 
   /// See `node::inspect`.
   const troupe::router::core& core() const { return core_; }

@@ -21,6 +21,7 @@ troupe_embed_text(${PROJECT_SOURCE_DIR}/server/dashboard/live.html live_page.cpp
 add_executable(troupe-server
   lifecycle_driver.cpp
   main.cpp
+  saved_pops_file.cpp
   serve.cpp
   waiting_node.cpp
   monitoring/health_monitor.cpp

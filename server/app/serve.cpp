@@ -17,6 +17,7 @@
 #include "server/app/process/resources.hpp"
 #include "server/app/process/shutdown_latch.hpp"
 #include "server/app/process/timer_threads.hpp"
+#include "server/app/saved_pops_file.hpp"
 #include "server/app/security/saved_users.hpp"
 #include "server/common/crash_report.hpp"
 #include "server/peer/tcp_transport.hpp"
@@ -118,6 +119,7 @@ class running_server {
   cluster::peer_info describe_self() const;
   actors::server_setup setup();
   actors::server_hooks hooks();
+  bool has_directory() const { return !arguments_.data_dir.empty(); }
   void on_peer_events(std::vector<cluster::link_event> events);
   bool refuse_new_member(const cluster::link_event& event);
   void record_trace(duration length, const recording::member_names& names,
@@ -282,6 +284,15 @@ actors::server_hooks running_server::hooks() {
                      .on_members_changed = std::bind_front(&running_server::on_members_changed, this),
                      .read_process_stats = read_process_stats,
                      .find_restart_obstacle = std::bind_front(&running_server::find_restart_obstacle, this),
+                     .load_pops =
+                         [this] {
+                           return has_directory() ? load_pops(arguments_.data_dir, host_) : std::nullopt;
+                         },
+                     .save_pops =
+                         [this](const auto& pops) {
+                           if (has_directory())
+                             save_pops(arguments_.data_dir, pops, host_);
+                         },
                      .record_trace = std::bind_front(&running_server::record_trace, this)},
           .run_other_actors = [this] { return loop_.run_nested(); }};
 }

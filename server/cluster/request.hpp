@@ -18,8 +18,9 @@ struct store_request {
   request_key key;
   database_index database = 0;
   cluster::operation operation;
-  bool needs_status = false; ///< the reply must come with the node's status as of that time
-  bool may_be_stale = false; ///< a read that need not be linearizable while `stale-reads` is `yes`
+  bool needs_status = false;        ///< the reply must come with the node's status as of that time
+  bool may_be_stale = false;        ///< a read that need not be linearizable while `stale-reads` is `yes`
+  bool is_reply_suppressed = false; ///< the client will not get the reply, as after CLIENT REPLY OFF
   TROUPE_CODED_FIELDS("store_request", 1, key, database, operation, may_be_stale);
 };
 

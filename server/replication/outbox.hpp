@@ -74,6 +74,8 @@ class outbox {
   bool has_bulk_in_flight() const { return in_flight_bytes_ > cluster::max_batch_bytes; }
   /// Whether a write whose client has timed out may still be applied.
   bool has_timed_out_write() const { return has_in_flight() && front().timed_out; }
+  /// In sequence order.
+  const std::list<write>& forwarded() const { return in_flight_; }
   /// The oldest forwarded write.
   const write& front() const {
     require(has_in_flight(), "no write is in flight");

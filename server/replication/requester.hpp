@@ -13,8 +13,9 @@ namespace requesters {
 /// A command, whose reply goes to its connection.
 struct client {
   cluster::request_key key;
-  bool needs_status = false; ///< see `store_request`
-  bool may_be_stale = false; ///< see `store_request`
+  bool needs_status = false;        ///< see `store_request`
+  bool may_be_stale = false;        ///< see `store_request`
+  bool is_reply_suppressed = false; ///< see `store_request`
 };
 
 /// One attempt of a command such as BLPOP. The outcome decides whether the command ends or blocks.
@@ -32,13 +33,18 @@ struct internal {
   std::uint64_t id = 0;
 };
 
+/// A write that puts back popped elements; see `router::element_returner`.
+struct element_return {
+  std::uint64_t attempt = 0;
+};
+
 /// The node itself, on its own or on a peer's behalf. Nobody waits: it sees the effect in the applied state.
 struct node {};
 
 } // namespace requesters
 
 using requester = std::variant<requesters::client, requesters::blocked_client, requesters::data_export,
-                               requesters::internal, requesters::node>;
+                               requesters::internal, requesters::element_return, requesters::node>;
 
 /// The command that a request belongs to, if there is one.
 inline std::optional<cluster::request_key> key_of(const requester& from) {

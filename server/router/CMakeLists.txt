@@ -22,7 +22,9 @@ troupe_library(troupe_router INSTALL
     clients/client_reads.cpp
     clients/client_service.cpp
     clients/data_exports.cpp
+    clients/element_returner.cpp
     clients/pop_returner.cpp
+    clients/popped_elements.cpp
     clients/publication_relay.cpp
     clients/response_builder.cpp
     clients/withheld_replies.cpp

@@ -108,7 +108,10 @@ void core::apply_write(const raft::entry& entry, const cluster::log_payload* pay
                        batch_position position) {
   const auto* const own_id =
       payload && payload->id.session == context_.setup.session ? &payload->id : nullptr;
-  const auto options = clients_.before_apply(own_id, entry.time);
+  auto options = clients_.before_apply(own_id, entry.time);
+  const bool is_watched = payload && clients_.elements().is_watching();
+  if (is_watched)
+    options.needs_reply |= clients_.elements().before_write(*payload, entry.index);
   // Tell the host which entry to name in a crash report. That excludes the reads around the entry, because a
   // restart does not repeat them.
   const auto& on_applying = context_.setup.hooks.on_applying;
@@ -122,6 +125,8 @@ void core::apply_write(const raft::entry& entry, const cluster::log_payload* pay
   if (payload && !applied.is_skipped)
     clients_.relay().on_applied(payload->operation, applied.result.events);
   shards_.on_applied();
+  if (is_watched)
+    clients_.elements().after_write(*payload, entry.index, applied);
   clients_.after_apply(own_id, applied);
   // Only a member stops on an unsupported cluster version. A removed node may still be needed to commit its
   // own removal, which does not require newer commands.

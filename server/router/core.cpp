@@ -28,6 +28,11 @@ effects core::step(instant now, input in) {
   return std::exchange(effects_, {});
 }
 
+void core::on_stopped() {
+  if (const auto& save = context_.setup.hooks.save_pops)
+    save(clients_.elements().save());
+}
+
 /// Sends what the step has collected, and sets the timers.
 void core::finish_step(instant began_at) {
   context_.update_time(); // the step may have been slow, and the wait for the leader begins only now
@@ -311,6 +316,7 @@ void core::do_housekeeping() {
   scripts_.check_kill_timeouts();
   clients_.exports().check_timeouts();
   clients_.pops().check();
+  clients_.elements().advance();
   report_progress();
   effects_.needs_storage_stats = true;
   effects_.status = make_status();

@@ -35,6 +35,8 @@ class core {
   /// @param now  on this node's monotonic clock
   /// @throws invariant_violation, and the exceptions of a snapshot's storage; the node must then stop
   effects step(instant now, input in);
+  /// Call after the last step, unless the node crashes.
+  void on_stopped();
 
   // ---- for checkers and tests
   const state_machine& state() const { return state_; }

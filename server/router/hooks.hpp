@@ -3,9 +3,11 @@
 #include "protocol/raft/entry.hpp"
 #include "server/cluster/cluster_link.hpp"
 #include "server/resp/node_status.hpp"
+#include "server/router/clients/saved_pops.hpp"
 
 #include <functional>
 #include <map>
+#include <optional>
 
 namespace troupe::router {
 
@@ -26,6 +28,10 @@ struct hooks {
   std::function<void(resp::node_stats&)> read_process_stats = nullptr;
   /// What would keep this node from starting again. Called once per second.
   std::function<cluster::restart_obstacle()> find_restart_obstacle = nullptr;
+  /// At startup. Returns what `save_pops` has got in an earlier run. It need not be the latest.
+  std::function<std::optional<saved_pops>()> load_pops = nullptr;
+  /// When the router stops, unless the node crashes.
+  std::function<void(const std::optional<saved_pops>& pops)> save_pops = nullptr;
   /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.
   using recording_callback = std::function<void(std::string path, std::string error)>;
   std::function<void(duration length, std::map<replica_id, std::string> member_names,

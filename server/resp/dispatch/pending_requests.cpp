@@ -34,7 +34,7 @@ void send_to_store(backend& node, const connection& client, pending_reply& pendi
   pending.is_in_router = true;
   const auto database = static_cast<cluster::database_index>(client.session.database);
   node.submit(cluster::store_request{client.last_key(), database, std::move(operation), needs_status,
-                                     pending.may_be_stale});
+                                     pending.may_be_stale, pending.is_suppressed});
 }
 
 /// As in Redis, the command counts as rejected, and MONITOR does not show it.

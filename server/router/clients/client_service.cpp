@@ -42,8 +42,11 @@ client_service::client_service(const context& node, state_machine& state, replic
 // ---- requests
 
 void client_service::submit(cluster::store_request request) {
+  if (const auto* const settled = std::get_if<cluster::settle_pops>(&request.operation))
+    pops_.on_given_back(settled->returned);
   if (!blocked_requests::may_block(request))
-    return start({replication::requesters::client{request.key, request.needs_status, request.may_be_stale},
+    return start({replication::requesters::client{request.key, request.needs_status, request.may_be_stale,
+                                                  request.is_reply_suppressed},
                   request.database, std::move(request.operation)});
   blocked_.add(std::move(request), context_.now());
   retry_blocked();
@@ -98,6 +101,7 @@ void client_service::complete(const replication::requester& from, store::result 
         require(!handler.empty(), "internal request {} has ended twice", part.id);
         handler.mapped()({std::move(result.reply), std::move(result.outcome)});
       },
+      [&](requesters::element_return) { responses_.add_events(result.events); },
       [&](requesters::node) { responses_.add_events(result.events); },
   };
   std::visit(deliver, from);
@@ -269,6 +273,7 @@ void client_service::on_batch_applied() {
     write_latency_.add(now - arrival);
   arrivals_.clear();
   pops_.on_batch_applied();
+  elements_.advance();
 }
 
 void client_service::before_snapshot_load() {
@@ -291,8 +296,10 @@ void client_service::after_snapshot_load() {
   while (member != nullptr && outbox_.has_in_flight() && outbox_.front().sequence <= member->last_sequence) {
     for (const auto& earlier : take_reads_before_next_write())
       complete(earlier.from, store::result::error(timeout_error));
+    elements_.on_skipped(outbox_.front());
     fail(outbox_.pop_front(), true);
   }
+  elements_.advance();
 }
 
 void client_service::on_state_changed() {
@@ -351,6 +358,8 @@ void client_service::fail_pending(instant cutoff) {
 }
 
 void client_service::fail(replication::outbox::write pending, bool may_take_effect) {
+  if (!may_take_effect)
+    elements_.on_refused(pending);
   if (!pending.timed_out)
     complete(pending.request.from,
              store::result::error(may_take_effect ? timeout_error

@@ -7,6 +7,7 @@
 #include "server/replication/staleness_bound.hpp"
 #include "server/router/clients/blocked_requests.hpp"
 #include "server/router/clients/data_exports.hpp"
+#include "server/router/clients/element_returner.hpp"
 #include "server/router/clients/pop_returner.hpp"
 #include "server/router/clients/publication_relay.hpp"
 #include "server/router/monitoring/disk_monitor.hpp"
@@ -85,6 +86,7 @@ class client_service {
   data_exports& exports() { return exports_; }
   const data_exports& exports() const { return exports_; }
   pop_returner& pops() { return pops_; }
+  element_returner& elements() { return elements_; }
   publication_relay& relay() { return relay_; }
   const withheld_replies& withheld() const { return withheld_; }
   const blocked_requests& blocked() const { return blocked_; }
@@ -146,6 +148,7 @@ class client_service {
   withheld_replies withheld_{state_.keyspace(), responses_};
   blocked_requests blocked_{state_.keyspace(), responses_, withheld_};
   pop_returner pops_{context_, replication_.writes};
+  element_returner elements_{context_, outbox_, pops_};
   publication_relay relay_{context_.setup.session};
   data_exports exports_{context_, state_};
   std::unordered_map<std::uint64_t, reply_handler> handlers_; ///< by `requesters::internal::id`

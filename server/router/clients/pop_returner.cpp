@@ -20,16 +20,27 @@ void pop_returner::after_snapshot_load() {
       on_held(id, false);
 }
 
+unanswered_pops pop_returner::unanswered() const {
+  unanswered_pops pops{.after = last_own_};
+  for (const auto id : unanswered_)
+    if (context_.state.loading() || held().all().find(id) != nullptr)
+      pops.ids.push_back(id);
+  return pops;
+}
+
 void pop_returner::on_events(const std::vector<store::event>& events) {
   for (const auto& event : events)
     if (const auto* const returned = std::get_if<store::elements_returned>(&event))
       on_returned(*returned);
     else if (const auto* const lost = std::get_if<store::elements_discarded>(&event))
-      context_.host.log(actors::log_level::warning,
-                        fmt::format("{}: discarding {} undelivered elements of key {} in database "
-                                    "{}, because it now has another type",
-                                    log_prefix(), lost->count, store::rdb::quote_key(lost->key),
-                                    lost->database));
+      log_discarded(*lost, "it now has another type");
+}
+
+void pop_returner::log_discarded(const store::elements_discarded& lost, std::string_view reason) const {
+  context_.host.log(actors::log_level::warning,
+                    fmt::format("{}: discarding {} undelivered elements of key {} in database {}, because {}",
+                                log_prefix(), lost.count, store::rdb::quote_key(lost.key), lost.database,
+                                reason));
 }
 
 void pop_returner::on_returned(const store::elements_returned& returned) {
@@ -42,7 +53,7 @@ void pop_returner::on_returned(const store::elements_returned& returned) {
 
 std::string_view pop_returner::log_prefix() const {
   const bool is_set = !context_.state.keyspace().state().settings->redelivered_keys().empty();
-  return is_set ? store::redeliver_pops_setting : "blocking pops";
+  return is_set ? store::redeliver_pops_setting : "pops";
 }
 
 void pop_returner::log_returned() {

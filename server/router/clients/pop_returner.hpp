@@ -21,6 +21,10 @@ class pop_returner {
   /// Call when this node applies a pop of its own session.
   /// @param has_reply  false if the client has already been told of a timeout
   void on_held(cluster::pop_id id, bool has_reply);
+  /// Call when the front end asks to return these pops. Its request may time out.
+  void on_given_back(std::span<const cluster::pop_id> ids) { unanswered_.insert(ids.begin(), ids.end()); }
+  /// The pops of this session that must return, including those that this node has not applied yet.
+  unanswered_pops unanswered() const;
   /// Marks the new pops of this session as unanswered. A snapshot has the pops of the entries that it
   /// replaces, but not their replies.
   void after_snapshot_load();
@@ -32,6 +36,8 @@ class pop_returner {
   }
   /// Counts and logs the returned elements, and warns of those that could not be returned.
   void on_events(const std::vector<store::event>& events);
+  void on_returned(const store::elements_returned& returned);
+  void log_discarded(const store::elements_discarded& lost, std::string_view reason) const;
   /// The elements that have returned since this node started, without those of its log replay.
   std::uint64_t returned_count() const { return returned_count_; }
   void on_report(replica_id from, log_index applied);
@@ -44,7 +50,6 @@ class pop_returner {
     unsigned silent_checks = 0;
   };
 
-  void on_returned(const store::elements_returned& returned);
   void log_returned();
   std::string_view log_prefix() const;
   /// Proposes to return these pops, and the unanswered ones.
