@@ -87,8 +87,9 @@ std::optional<socket_entry> scan_for_socket(const asio::ip::tcp::endpoint& local
   for (const bool is_ipv6 : {false, true}) {
     const auto ends =
         fmt::format(": {} {} ", format_for_proc(local, is_ipv6), format_for_proc(remote, is_ipv6));
+    // With ProcSubset=pid, the link /proc/net is hidden.
     const std::unique_ptr<std::FILE, int (*)(std::FILE*)> table(
-        std::fopen(is_ipv6 ? "/proc/net/tcp6" : "/proc/net/tcp", "re"), std::fclose);
+        std::fopen(is_ipv6 ? "/proc/self/net/tcp6" : "/proc/self/net/tcp", "re"), std::fclose);
     for (char line[512]; table && std::fgets(line, sizeof line, table.get()) != nullptr;) {
       const char* const found = std::strstr(line, ends.c_str());
       if (found == nullptr)

@@ -1,7 +1,9 @@
 """Without certificates, only processes of one Unix user are peers."""
 import os
+import pathlib
 import shutil
 import socket
+import sys
 
 import pytest
 
@@ -10,6 +12,12 @@ from node import Node, Process
 NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--pdeathsig=KILL"]
 # A user namespace in which the caller has the id that the kernel also shows for all users outside it.
 AS_OVERFLOW_USER = ["unshare", "--map-user=65534", "--map-group=65534"]
+WITHOUT_NETLINK = [sys.executable, pathlib.Path(__file__).with_name("without_netlink.py")]
+
+
+def with_proc(mount):
+    """A wrapper that mounts something else at /proc."""
+    return ["unshare", "--mount", "sh", "-c", f'mount {mount} /proc && exec "$@"', "sh"]
 
 
 def await_log(node, text):
@@ -24,7 +32,7 @@ def require(cluster, wrapper):
 def give_to_nobody(cluster, node):
     require(cluster, NOBODY)
     node.wrapper, node.programs = NOBODY, cluster.directory / "programs"
-    node.programs.mkdir()
+    node.programs.mkdir(exist_ok=True)
     shutil.copy(cluster.programs / "troupe-server", node.programs)
     for path in cluster.directory, node.programs, node.programs / "troupe-server":
         path.chmod(0o755)
@@ -86,12 +94,52 @@ def test_nodes_of_one_user_form_a_cluster_in_a_container(cluster, user):
     await_log(Process(cluster, "container", [*container, "sh", "-c", script]).start(), "the leader is")
 
 
-def test_a_node_that_cannot_tell_users_apart_admits_nobody(cluster):
-    require(cluster, AS_OVERFLOW_USER)
+@pytest.mark.parametrize("outer", [[], with_proc("-t proc -o subset=pid proc")], ids=["whole proc", "only processes"])
+def test_a_node_that_cannot_tell_users_apart_admits_nobody(cluster, outer):
+    require(cluster, [*outer, *AS_OVERFLOW_USER])
     blind, other = cluster.add_group("a", numbers=[1, 2])
-    blind.wrapper = AS_OVERFLOW_USER
+    blind.wrapper = [*outer, *AS_OVERFLOW_USER]
     blind.start()
     other.start()
     refusal = "refused a connection to the peer port: this user namespace shows all outside users as 65534"
     cluster.wait("a decision", lambda: refusal in blind.output() or "the leader is" in blind.output())
     assert "the leader is" not in blind.output()
+
+
+def test_nodes_of_one_user_form_a_cluster_with_only_processes_in_proc_and_no_netlink(cluster):
+    pair = cluster.add_group("a", numbers=[1, 2])
+    pair[0].wrapper = [*with_proc("-t proc -o subset=pid proc"), *WITHOUT_NETLINK]
+    require(cluster, pair[0].wrapper)
+    cluster.start(pair)[0].call("SET", "key", "value")
+
+
+def test_nodes_of_nobody_form_a_cluster_without_proc(cluster):
+    pair = cluster.add_group("a", numbers=[1, 2])
+    require(cluster, with_proc("-t tmpfs none"))
+    for node in pair:
+        give_to_nobody(cluster, node)
+        node.wrapper = [*with_proc("-t tmpfs none"), *NOBODY]
+    cluster.start(pair)[0].call("SET", "key", "value")
+
+
+def test_a_node_says_if_its_system_has_no_table_of_sockets(cluster):
+    blind, other = cluster.add_group("a", numbers=[1, 2])
+    blind.wrapper = [*with_proc("-t tmpfs none"), *WITHOUT_NETLINK]
+    require(cluster, blind.wrapper)
+    blind.start()
+    other.start()
+    await_log(blind, "refused a connection to the peer port")
+    assert "this system cannot tell the user of a socket" in blind.output()
+
+
+def test_the_own_user_gets_the_metrics_after_it_has_shut_down_its_sending_side(cluster):
+    cluster.password, http = "secret", cluster.reserve_port()
+    (cluster.directory / "password").write_text("secret\n")
+    [node] = cluster.add_group("a", "--password-file", cluster.directory / "password", "--http-port", http, numbers=[1])
+    await_log(node.start(), "redis-cli")
+    node.pause()
+    with socket.create_connection((node.host, http), timeout=60) as client:
+        client.sendall(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n")
+        client.shutdown(socket.SHUT_WR)
+        node.resume()
+        assert client.recv(12) == b"HTTP/1.1 200"
