@@ -417,8 +417,8 @@ void running_server::warn_without_password(const store::user_table& users) {
   if (!std::exchange(lacks_password_, is_lacking) && is_lacking)
     host_.log(log_level::warning,
               "no password is set, so clients from outside this machine or container are refused. Start the "
-              "server with TROUPE_PASSWORD or TROUPE_PASSWORD_FILE (docker run -e TROUPE_PASSWORD=...), or "
-              "send CONFIG SET requirepass from inside");
+              "server with TROUPE_PASSWORD or TROUPE_PASSWORD_FILE (export it, and use docker run -e "
+              "TROUPE_PASSWORD), or send CONFIG SET requirepass from inside");
 }
 
 cluster::restart_obstacle running_server::find_restart_obstacle() {

@@ -245,6 +245,13 @@ void docs(local_context& ctx) {
 
 // ---- LIST and GETKEYS
 
+/// A cluster client asks for the keys of a whole command, which may be one that takes a password.
+bool is_inspected_secret(arg_span args, std::size_t position) {
+  constexpr std::string_view takers[] = {"ACL", "AUTH", "CONFIG", "HELLO", "MIGRATE", "SENTINEL"};
+  return position > 2 &&
+         std::ranges::any_of(takers, [&](auto name) { return equals_ignore_case(args[2], name); });
+}
+
 void list(local_context& ctx) {
   const auto args = ctx.args.subspan(2);
   const bool has_filter = args.size() == 3 && equals_ignore_case(args[0], "FILTERBY");
@@ -305,10 +312,11 @@ constexpr store::command_info table[] = {
      acl::connection},
     {"COMMAND DOCS", -2, docs, loading | stale, no_keys, "server", "[command-name ...]",
      "Returns the documentation of commands.", acl::connection},
-    {"COMMAND GETKEYS", -4, get_keys<false>, loading | stale, no_keys, "server", "command [arg ...]",
-     "Extracts the keys from a command.", acl::connection},
-    {"COMMAND GETKEYSANDFLAGS", -4, get_keys<true>, loading | stale, no_keys, "server", "command [arg ...]",
-     "Extracts the keys and their access flags from a command.", acl::connection},
+    {"COMMAND GETKEYS", -4, get_keys<false>, loading | stale | sensitive, no_keys, "server",
+     "command [arg ...]", "Extracts the keys from a command.", acl::connection, is_inspected_secret},
+    {"COMMAND GETKEYSANDFLAGS", -4, get_keys<true>, loading | stale | sensitive, no_keys, "server",
+     "command [arg ...]", "Extracts the keys and their access flags from a command.", acl::connection,
+     is_inspected_secret},
     {"COMMAND INFO", -2, info, loading | stale, no_keys, "server", "[command-name ...]",
      "Returns details about the given commands.", acl::connection},
     {"COMMAND LIST", -2, list, loading | stale, no_keys, "server",

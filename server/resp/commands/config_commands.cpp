@@ -82,9 +82,14 @@ void set(local_context& ctx) {
          });
 }
 
-bool follows_password_parameter(arg_span args, std::size_t position) {
-  const auto follows = [&](std::string_view name) { return equals_ignore_case(args[position - 1], name); };
-  return follows("requirepass") || follows("masterauth") || follows("primaryauth");
+/// A parameter that Troupe lacks may be a password in Redis, as `tls-key-file-pass` is. An unknown name may
+/// be a part of a password that was not quoted, or a value in the wrong place.
+bool is_config_secret(arg_span args, std::size_t position) {
+  constexpr std::size_t first_name = 2;
+  if (position % 2 == 0)
+    return position > first_name && find_parameter(args[position]) == nullptr;
+  const auto* const param = find_parameter(args[position - 1]);
+  return param == nullptr || param->kind == parameter_kind::password;
 }
 
 void reset_statistics(local_context& ctx) {
@@ -130,7 +135,7 @@ constexpr store::command_info table[] = {
      "Not supported: cluster-wide parameters are durable without it."},
     {"CONFIG SET", -4, set, config_flags | sensitive, no_keys, "server",
      "parameter value [parameter value ...]",
-     "Sets parameters atomically. Most are cluster-wide and durable.", follows_password_parameter},
+     "Sets parameters atomically. Most are cluster-wide and durable.", is_config_secret},
     {"TROUPE LIMITS", -2, limits, admin | noscript | stale | no_multi | allow_paused, no_keys, "cluster",
      "[name value]", "Shows the cluster-wide limits of a request, or changes one."},
 };

@@ -113,9 +113,16 @@ void hello(local_context& ctx) {
   add_hello_reply(ctx);
 }
 
+/// Any word that the syntax does not explain may be a misplaced password.
 bool is_hello_secret(arg_span args, std::size_t position) {
-  return equals_ignore_case(args[position - 1], "AUTH") ||
-         (position > 2 && equals_ignore_case(args[position - 2], "AUTH"));
+  const auto is_word = [&](std::size_t at, std::string_view word) {
+    return equals_ignore_case(args[at], word);
+  };
+  if (position == 1)
+    return args[1].size() > 1 && !is_word(1, "AUTH");
+  if (is_word(position - 1, "AUTH") || is_word(position - 2, "AUTH"))
+    return true;
+  return !is_word(position, "AUTH") && !is_word(position, "SETNAME") && !is_word(position - 1, "SETNAME");
 }
 
 void reset(local_context& ctx) {

@@ -68,7 +68,7 @@ TEST_CASE("command line: --password-file overrides the variables, which exclude 
 TEST_CASE("command line: a node that refuses remote clients says how to set a password") {
   server_process node;
   node.start({"--bind", "0.0.0.0"});
-  node.await_log("docker run -e TROUPE_PASSWORD=");
+  node.await_log("docker run -e TROUPE_PASSWORD)");
   REQUIRE(redis_client(node.port()).call("CONFIG SET requirepass secret") == "+OK");
   node.signal(SIGTERM);
   node.wait();

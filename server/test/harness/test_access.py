@@ -1,5 +1,6 @@
 """What certificates and passwords allow by default, and what a reload of them takes away."""
 import contextlib
+import itertools
 import re
 import shutil
 import signal
@@ -10,6 +11,7 @@ import time
 import pytest
 
 from client import Connection, Refusal
+from cluster import ROOT
 from test_certificates import Authority, await_log
 from test_same_user import NOBODY, require
 
@@ -132,6 +134,48 @@ def test_a_client_is_disconnected_once_its_ca_is_not_trusted(cluster, ca):
         assert ask(kept, "PING")
 
 
+# ---- Where passwords must not appear
+
+
+WITH_SECRETS = [
+    "CONFIG SET tls-key-file-pass hunter2", "CONFIG SET timeout 0 tls-client-key-file-pass hunter2",
+    "CONFIG SET masteruser hunter2", "CONFIG SET requirepas hunter2", "CONFIG SET requirepass hunter2 hunter2 hunter2",
+    "CONFIG SET timeout requirepass hunter2", "CONFIG SET primaryauth hunter2", "CONFIG SETT requirepass hunter2",
+    "HELLO 2 default hunter2", "HELLO hunter2", "HELLO 2 AUTH default hunter2 hunter2", "AUTH hunter2 hunter2 hunter2",
+    "ACL SETUSER app >hunter2", "ACL SETUSER app hunter2", "ACL DRYRUN app AUTH hunter2",
+    "MIGRATE host 1 key 0 1 AUTH hunter2", "COMMAND GETKEYS MIGRATE host 1 key 0 1 AUTH hunter2",
+    "COMMAND GETKEYSANDFLAGS AUTH hunter2", "SENTINEL SET primary auth-pass hunter2", "AUTH app hunter2"]
+
+
+@pytest.mark.parametrize("is_queued", [False, True], ids=["alone", "in a transaction"])
+def test_no_password_reaches_the_slow_log_a_monitor_or_a_file(cluster, is_queued):
+    node = start_alone(cluster, "--log-level", "debug", "--slowlog-log-slower-than", 0)
+    with socket.create_connection((node.host, node.port), timeout=60) as monitor, node.connect() as client:
+        assert ask(monitor, "MONITOR") == "+OK\r\n"
+        tracer = cluster.in_background(node.call, "TROUPE", "TRACE", 2)
+        cluster.wait("the trace", lambda: list(node.data.glob("trace-*")))
+        for line in *WITH_SECRETS, "CONFIG SET timeout 17", "HELLO 2 SETNAME shown", "COMMAND GETKEYS GET shown":
+            for command in ["MULTI", line, "EXEC"] if is_queued else [line]:
+                with contextlib.suppress(Refusal):
+                    client.call(*command.split())
+        client.call("ECHO", "the-end")
+        monitored = "".join(itertools.takewhile(lambda line: "the-end" not in line, monitor.makefile()))
+    slow = [b" ".join(entry[3]).decode() for entry in node.call("SLOWLOG", "GET", -1)]
+    assert [line for line in [*slow, *monitored.splitlines()] if "hunter2" in line] == []
+    assert '"HELLO" "2" "SETNAME" "shown"' in monitored and '"GET" "shown"' in monitored
+    assert is_queued or {"CONFIG SET timeout 17", "CONFIG SET tls-key-file-pass (redacted)"} <= set(slow)
+    assert "hunter2" not in str(node.call("ACL", "LOG"))
+    tracer.join()
+    node.stop()
+    assert [file for file in cluster.directory.rglob("*") if file.is_file() and b"hunter2" in file.read_bytes()] == []
+
+
+def test_no_documented_command_has_a_password_among_its_arguments():
+    exposed = re.compile(r"--from-literal|(-e|--env) \w*(PASSWORD|AUTH)=|-cli .*(-a|--pass) |--password[ =]")
+    pages = [ROOT / "server/README.md", *(ROOT / "server/docs").rglob("*.md"), *(ROOT / "server/deploy").rglob("*")]
+    assert [page for page in pages if page.is_file() and exposed.search(page.read_text(errors="replace"))] == []
+
+
 # ---- One CA for clients and peers
 
 
@@ -188,8 +232,9 @@ class Hierarchy:
         self.issue("127.0.0.1", clients)
         for file, *names in ("a1", "a1", *chain), ("ca", peers), ("clients", clients):
             self.join(file, *names)
-        return self.cluster.add_group("a", "--peer-certs", self.directory, "--tls-cert", self / "127.0.0.1.pem", "--tls-key",
-                                      self / "127.0.0.1.key", "--tls-ca", self / "clients.pem", numbers=[1, 2])[0]
+        options = ["--peer-certs", self.directory, "--tls-ca", self / "clients.pem",
+                   "--tls-cert", self / "127.0.0.1.pem", "--tls-key", self / "127.0.0.1.key"]
+        return self.cluster.add_group("a", *options, numbers=[1, 2])[0]
 
     def holder(self, *chain, options=()):
         """The context for a new certificate of the first of these CAs, which sends them all."""

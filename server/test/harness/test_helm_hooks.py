@@ -1,4 +1,5 @@
 """The chart's scripts that remove members and move slots, against real nodes on the loopback address."""
+import hashlib
 import os
 import shutil
 
@@ -9,6 +10,7 @@ from node import Process
 
 # These stand in for the cluster's DNS. The file $PODS/NAME has the port of a pod.
 REDIS_CLI = """#!/bin/bash
+echo "$*" >>"$PODS/arguments"
 words=()
 while [ $# -gt 0 ]; do
   case "$1 ${2:-}" in
@@ -135,11 +137,12 @@ def test_new_shards_share_the_slots_and_a_later_one_gets_the_users_and_functions
     succeeds(release.reshard("post", 0, 2))
     assert first.number("shard_slots") == second.number("shard_slots") == SLOTS // 2
     for node in first, second:
-        node.call("ACL", "SETUSER", "worker", "on", ">word", "~jobs:*", "+@list")
+        node.call("ACL", "SETUSER", "worker", "on", ">word", "~jobs:*", "+@list", """~it's"\\x41""", "(+get ~other:*)")
         node.call("FUNCTION", "LOAD", "#!lua name=library\nredis.register_function('one', function() return 1 end)")
     succeeds(release.reshard("post", 2, 3, rebalance="false"))
     assert third.number("shard_count") == 3
     assert third.call("ACL", "LIST") == first.call("ACL", "LIST")
+    assert hashlib.sha256(b"word").hexdigest() not in (release.pods / "arguments").read_text()
     assert third.call("FUNCTION", "LIST") == first.call("FUNCTION", "LIST")
 
 

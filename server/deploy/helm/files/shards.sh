@@ -140,21 +140,24 @@ is_linked() {
 
 # ---- moving slots
 
-# copy_users FROM_POD TO_POD
+# copy_users FROM_POD TO_POD. No hash of a password may be an argument of a program, where others could see it.
 copy_users() {
   users=$(cli "$1" acl list) && old_users=$(cli "$2" acl users) || return 1
   if ! $has_replicated_password; then
     # ACL LIST shows the password file as a password. Replicating it would keep the Secret from being rotated.
     hash=$(printf %s "$REDISCLI_AUTH" | sha256sum)
-    users=$(printf '%s\n' "$users" | sed "s/^\(user default [a-z -]*\)#${hash%% *} \([^#]\)/\1nopass \2/")
+    users=$(printf '%s\n' "s/^\(user default [a-z -]*\)#${hash%% *} \([^#]\)/\1nopass \2/" |
+      { printf '%s\n' "$users" | sed -f /dev/fd/3; } 3<&0)
   fi
   for user in $old_users; do
     printf '%s\n' "$users" | cut -d ' ' -f 2 | grep -qxFe "$user" || cli "$2" acl deluser "$user" >/dev/null || return 1
   done
-  printf '%s\n' "$users" | while read -r _ user rules; do
-    # shellcheck disable=SC2086  # word splitting is intended
-    cli "$2" acl setuser "$user" reset $rules >/dev/null </dev/null || exit 1
-  done
+  # redis-cli splits its input like a shell, so each word gets quotes.
+  printf '%s\n' "$users" | sed 's/^user \([^ ]*\)/acl setuser \1 reset/; s/[\\"]/\\&/g; s/[^ ][^ ]*/"&"/g' |
+    while read -r command; do
+      reply=$(printf '%s\n' "$command" | cli "$2" 2>&1) || true
+      [ "$reply" = OK ] || { echo "$reply" >&2 && exit 1; }
+    done
 }
 
 # A slot moves only to a shard with the same users and functions. Those of a shard that has slots are never replaced.
