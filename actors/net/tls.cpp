@@ -1,13 +1,14 @@
 #include "actors/net/tls.hpp"
 
 #include "actors/net/authorities.hpp"
-#include "actors/net/pem_size.hpp"
+#include "actors/net/pem_file.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include <system_error>
+#include <memory>
 
 namespace troupe::net {
 
@@ -19,24 +20,93 @@ namespace {
   OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 }
 
-/// Boost 1.74 has no message for system errors, such as a missing file, that OpenSSL 3 reports.
-std::string tls_error_message(const boost::system::error_code& error) {
-  const auto code = static_cast<unsigned>(error.value());
-  return ERR_SYSTEM_ERROR(code) ? std::system_category().message(ERR_GET_REASON(code)) : error.message();
+/// A reload must not wait for a passphrase on the terminal. `is_asked` points to a bool.
+int refuse_passphrase(char*, int, int, void* is_asked) {
+  *static_cast<bool*>(is_asked) = true;
+  return -1;
 }
 
 /// Whether OpenSSL has found no PEM block of the kind that it was looking for.
-bool is_wrong_format(const boost::system::error_code& error) {
-  const auto code = static_cast<unsigned>(error.value());
+bool is_wrong_format(unsigned long code) {
   const int library = ERR_GET_LIB(code), reason = ERR_GET_REASON(code);
-  return library == ERR_LIB_OSSL_DECODER || (library == ERR_LIB_PEM && reason == PEM_R_NO_START_LINE) ||
-         (library == ERR_LIB_X509 && reason == X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
+  return code == 0 || library == ERR_LIB_OSSL_DECODER ||
+         (library == ERR_LIB_PEM && reason == PEM_R_NO_START_LINE);
 }
 
-bool has_bad_end_line(const boost::system::error_code& error) {
-  const auto code = static_cast<unsigned>(error.value());
-  return ERR_GET_LIB(code) == ERR_LIB_PEM && ERR_GET_REASON(code) == PEM_R_BAD_END_LINE;
-}
+/// Puts PEM files into a context. OpenSSL's functions for files have no limit, and those of Asio for buffers
+/// hide the reason of a failure.
+class pem_loader {
+ public:
+  explicit pem_loader(SSL_CTX* tls) : tls_(tls) {}
+
+  void load_chain(const std::string& path) { load(path, "a certificate", &pem_loader::use_chain); }
+  void load_key(const std::string& path) { load(path, "a private key", &pem_loader::use_key); }
+  void load_authorities(const std::string& path) { load(path, "CA certificates", &pem_loader::trust); }
+
+ private:
+  void load(const std::string& path, std::string_view contents, bool (pem_loader::*use)(BIO*)) {
+    const auto text = read_pem_file<tls_error>(path);
+    const std::unique_ptr<BIO, decltype(&BIO_free)> pem(
+        BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
+    if (!pem)
+      throw std::bad_alloc();
+    ERR_clear_error();
+    const bool is_loaded = (this->*use)(pem.get());
+    const auto code = ERR_get_error();
+    ERR_clear_error(); // Asio would report the rest later
+    if (!is_loaded)
+      throw tls_error(fmt::format("{}: {}", path, describe_failure(code, contents)));
+  }
+
+  std::string describe_failure(unsigned long code, std::string_view contents) const {
+    if (needs_passphrase_)
+      return "a key with a passphrase is not supported";
+    if (is_wrong_format(code))
+      return fmt::format("expected {} in PEM format, which is text with a -----BEGIN line. Convert DER or "
+                         "PKCS #12 with openssl",
+                         contents);
+    if (ERR_GET_LIB(code) == ERR_LIB_PEM && ERR_GET_REASON(code) == PEM_R_BAD_END_LINE)
+      return "a -----END line is missing or damaged. The file may be cut off, or joined from files without a "
+             "last newline";
+    const char* const reason = ERR_reason_error_string(code);
+    return reason != nullptr ? reason : "unknown error";
+  }
+
+  bool use_chain(BIO* pem) {
+    const auto read = [&](auto* parse) {
+      return std::unique_ptr<X509, decltype(&X509_free)>(
+          parse(pem, nullptr, refuse_passphrase, &needs_passphrase_), X509_free);
+    };
+    if (const auto own = read(PEM_read_bio_X509_AUX); !own || SSL_CTX_use_certificate(tls_, own.get()) != 1)
+      return false;
+    while (const auto issuer = read(PEM_read_bio_X509))
+      if (SSL_CTX_ctrl(tls_, SSL_CTRL_CHAIN_CERT, 1, issuer.get()) != 1)
+        return false;
+    return is_wrong_format(ERR_peek_last_error()); // the end of the file
+  }
+
+  bool use_key(BIO* pem) {
+    const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
+        PEM_read_bio_PrivateKey(pem, nullptr, refuse_passphrase, &needs_passphrase_), EVP_PKEY_free);
+    return key && SSL_CTX_use_PrivateKey(tls_, key.get()) == 1;
+  }
+
+  bool trust(BIO* pem) {
+    char no_passphrase[] = ""; // as in X509_load_cert_crl_file
+    auto* const blocks = PEM_X509_INFO_read_bio(pem, nullptr, nullptr, no_passphrase);
+    int found = 0, added = 0;
+    for (int n = 0; n < sk_X509_INFO_num(blocks); ++n)
+      if (X509* const authority = sk_X509_INFO_value(blocks, n)->x509) {
+        ++found;
+        added += X509_STORE_add_cert(SSL_CTX_get_cert_store(tls_), authority);
+      }
+    sk_X509_INFO_pop_free(blocks, X509_INFO_free);
+    return found > 0 && added == found;
+  }
+
+  SSL_CTX* tls_;
+  bool needs_passphrase_ = false;
+};
 
 /// Lets a chain end at any CA of the file, and not only at a root. cert-manager's `ca.crt` can be an
 /// intermediate. As a flag of the store, this would also shorten the chain that OpenSSL sends.
@@ -68,39 +138,15 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
   constexpr unsigned char session_context[] = "troupe";
   SSL_CTX_set_session_id_context(context.native_handle(), session_context, sizeof session_context);
   record_verified_chains(context.native_handle());
-  // A reload must not wait for a passphrase on the terminal. Asio owns the callback's user data.
-  static thread_local bool needs_passphrase;
-  needs_passphrase = false;
-  SSL_CTX_set_default_passwd_cb(context.native_handle(), [](char*, int, int, void*) {
-    needs_passphrase = true;
-    return -1;
-  });
-  const auto load = [](const std::string& path, std::string_view contents, auto&& loader) {
-    check_pem_size<tls_error>(path);
-    try {
-      loader();
-    } catch (const boost::system::system_error& error) {
-      if (needs_passphrase)
-        throw tls_error(path + ": a key with a passphrase is not supported");
-      if (is_wrong_format(error.code()))
-        throw tls_error(fmt::format("{}: expected {} in PEM format, which is text with a -----BEGIN line. "
-                                    "Convert DER or PKCS #12 with openssl",
-                                    path, contents));
-      if (has_bad_end_line(error.code()))
-        throw tls_error(path + ": a -----END line is missing or damaged. The file may be cut off, or joined "
-                               "from files without a last newline");
-      throw tls_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
-    }
-  };
+  pem_loader loader(context.native_handle());
   if (!files.certificate.empty()) {
-    load(files.certificate, "a certificate", [&] { context.use_certificate_chain_file(files.certificate); });
-    load(files.key, "a private key",
-         [&] { context.use_private_key_file(files.key, asio::ssl::context::pem); });
+    loader.load_chain(files.certificate);
+    loader.load_key(files.key);
     if (SSL_CTX_check_private_key(context.native_handle()) != 1) // such as a key of another algorithm
       throw tls_error(fmt::format("{}: the key does not match {}", files.key, files.certificate));
   }
   if (!files.ca.empty()) {
-    load(files.ca, "CA certificates", [&] { context.load_verify_file(files.ca); });
+    loader.load_authorities(files.ca);
     context.set_verify_mode(mode);
     trust_intermediates(SSL_CTX_get0_param(context.native_handle()));
   }

@@ -1,12 +1,11 @@
 #include "actors/net/watched_files.hpp"
 
-#include "actors/net/pem_size.hpp"
+#include "actors/net/pem_file.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
 #include <utility>
 
@@ -14,36 +13,29 @@ namespace troupe::net {
 
 namespace {
 
-/// Appends the contents of a file. Returns why it has none, or else an empty string. Stops past the largest
-/// limit of a watched file, which its loader then reports.
-std::string read_into(std::string& contents, const std::string& path) {
+/// Returns the contents of a file, or why it has none. Stops past the largest limit of a watched file, which
+/// its loader then reports.
+std::expected<std::string, std::string> read_watched(const std::string& path) {
   if (watched_files::is_stream(path))
-    return "not a regular file";
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
-  const auto size_before = contents.size();
-  for (char chunk[4'096]; file && std::feof(file.get()) == 0 && std::ferror(file.get()) == 0 &&
-                          contents.size() - size_before <= max_pem_bytes;)
-    contents.append(chunk, std::fread(chunk, 1, sizeof chunk, file.get()));
-  if (!file || std::ferror(file.get()) != 0)
-    return std::generic_category().message(errno);
-  return contents.size() == size_before ? "the file is empty" : "";
+    return std::unexpected("not a regular file");
+  auto contents = read_up_to_pem_limit(path);
+  if (contents && contents->empty())
+    return std::unexpected("the file is empty");
+  return contents;
 }
 
 /// An unreadable file counts as empty.
 std::size_t hash_contents(const std::vector<std::string>& paths) {
   std::string contents;
-  for (const auto& path : paths) {
-    read_into(contents, path);
-    contents += '\0';
-  }
+  for (const auto& path : paths)
+    contents += read_watched(path).value_or("") + '\0';
   return std::hash<std::string>{}(contents);
 }
 
 /// OpenSSL's messages for these cases are obscure.
 void check_readable(const std::string& path) {
-  std::string contents;
-  if (const auto problem = read_into(contents, path); !problem.empty())
-    throw std::runtime_error(fmt::format("{}: {}", path, problem));
+  if (const auto contents = read_watched(path); !contents)
+    throw std::runtime_error(fmt::format("{}: {}", path, contents.error()));
 }
 
 } // namespace

@@ -93,7 +93,9 @@ TEST_CASE_FIXTURE(issued_files, "certificates: a huge file is refused, at the st
   for (const std::string file : {"a.pem", "a.key", "ca.pem"}) {
     shell(fmt::format("cp {0} saved; truncate -s 100G {0}", file)); // sparse
     check_refusal(file + problem);
-    shell("cp saved " + file);
+    shell("ln -sf /dev/zero " + file); // it has no size
+    check_refusal(file + problem);
+    shell("mv saved " + file);
   }
   start_all();
   shell("truncate -s 100G a.pem");

@@ -78,6 +78,35 @@ def test_nodes_start_in_the_middle_of_a_ca_rotation(cluster, ca, pair):
     cluster.start(pair)
 
 
+@pytest.mark.parametrize("option", ["--tls-cert", "--tls-key", "--tls-ca", "--password-file", "--config",
+                                    "a1.pem", "a1.key", "ca.pem"])
+def test_an_endless_input_is_refused(cluster, ca, client_ca, pair, option):
+    node, options = pair[0], client_ca.client_port_options()
+    if option in options:
+        options[options.index(option) + 1] = "/dev/stdin"
+    elif option.startswith("--"):
+        options += [option, "/dev/stdin"]
+    else:
+        (ca / option).unlink()
+        (ca / option).symlink_to("/dev/stdin")
+    node.arguments += options
+    node.wrapper = ["sh", "-c", 'yes | timeout -s KILL 10 prlimit --data=1000000000 "$@"', "sh"]
+    assert node.start(may_exit=True).await_exit() == 2
+    assert re.fullmatch(r".*: exceeds \d+ MiB, the limit for .*\n", node.output())
+
+
+def test_certificates_and_keys_can_come_from_pipes(cluster, client_ca):
+    [node] = cluster.add_group("a", numbers=[1])
+    stem = client_ca / "127.0.0.1"
+    pipes = f"--tls-cert <(cat {stem}.pem) --tls-key <(cat {stem}.key) --tls-ca <(cat {client_ca / 'ca.pem'})"
+    node.wrapper = ["bash", "-c", f'exec "$@" {pipes}', "bash"]
+    await_log(node.start(), "redis-cli")
+    context = ssl.create_default_context(cafile=client_ca / "ca.pem")
+    with context.wrap_socket(socket.create_connection((node.host, node.port)), server_hostname=node.host) as client:
+        client.sendall(b"PING\r\n")
+        assert client.recv(100) == b"+PONG\r\n"
+
+
 def test_nodes_start_with_an_expired_certificate_that_no_chain_needs(cluster, ca, pair):
     ca.issue("127.0.0.1", end=-60)
     for file in (ca / "a1.pem", ca / "ca.pem"):
