@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <cstring>
 #include <ctime>
+#include <iterator>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -88,13 +89,17 @@ SSL_TICKET_RETURN judge_ticket(SSL*, SSL_SESSION* session, const unsigned char*,
 
 using certificate_ptr = std::unique_ptr<X509, decltype(&X509_free)>;
 
-std::vector<certificate_ptr> trusted_certificates(SSL_CTX* tls) {
+/// Takes over a stack and its references.
+std::vector<certificate_ptr> take_all(STACK_OF(X509) * all) {
   std::vector<certificate_ptr> certificates;
-  auto* const all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(tls));
   for (int n = 0; n < sk_X509_num(all); ++n)
     certificates.emplace_back(sk_X509_value(all, n), X509_free);
   sk_X509_free(all);
   return certificates;
+}
+
+std::vector<certificate_ptr> trusted_certificates(SSL_CTX* tls) {
+  return take_all(X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(tls)));
 }
 
 bool has_signed(const X509* issuer, X509* certificate) {
@@ -106,10 +111,31 @@ bool has_signed(const X509* issuer, X509* certificate) {
   return is_signed;
 }
 
+/// Of the namesakes that have signed the certificate, it takes the one that expires last.
+int find_issuer(X509** issuer, X509_STORE_CTX* verifier, X509* certificate) {
+  if (const int result = X509_STORE_CTX_get1_issuer(issuer, verifier, certificate); result != 1)
+    return result;
+  const auto namesakes = take_all(X509_STORE_CTX_get1_certs(verifier, X509_get_issuer_name(certificate)));
+  if (namesakes.size() < 2 || has_signed(*issuer, certificate))
+    return 1;
+  X509* best = nullptr;
+  for (const auto& next : namesakes)
+    if (has_signed(next.get(), certificate) &&
+        (best == nullptr || ASN1_TIME_compare(X509_get0_notAfter(next.get()), X509_get0_notAfter(best)) > 0))
+      best = next.get();
+  if (best != nullptr && X509_up_ref(best) == 1)
+    X509_free(std::exchange(*issuer, best));
+  return 1;
+}
+
 } // namespace
 
 bool intersects(const authority_set& left, const authority_set& right) {
   return std::ranges::any_of(left, [&](const std::string& key) { return right.contains(key); });
+}
+
+void choose_issuers_by_signature(SSL_CTX* tls) {
+  X509_STORE_set_get_issuer(SSL_CTX_get_cert_store(tls), find_issuer);
 }
 
 void record_verified_chains(SSL_CTX* tls) {
@@ -129,10 +155,8 @@ authority_set trusted_authorities(SSL_CTX* tls) {
 authority_set accepted_authorities(SSL_CTX* tls, SSL_CTX* other) {
   auto issuers = trusted_certificates(tls);
   auto candidates = trusted_certificates(other);
-  for (const auto* const chain : {intermediates_of(tls), intermediates_of(other)})
-    for (int n = 0; n < sk_X509_num(chain); ++n)
-      if (X509* const certificate = sk_X509_value(chain, n); X509_up_ref(certificate) == 1)
-        candidates.emplace_back(certificate, X509_free);
+  for (auto* const chain : {intermediates_of(tls), intermediates_of(other)})
+    std::ranges::move(take_all(X509_chain_up_ref(chain)), std::back_inserter(candidates));
   authority_set keys;
   while (!issuers.empty()) {
     const auto issuer = std::move(issuers.back());
@@ -148,6 +172,10 @@ authority_set accepted_authorities(SSL_CTX* tls, SSL_CTX* other) {
 std::string describe_verify_error(int result) {
   if (result == excluded_chain)
     return "it is valid both for a client and for a peer, so --tls-ca and --peer-certs share a CA";
+  if (result == X509_V_ERR_CERT_SIGNATURE_FAILURE)
+    return "certificate signature failure: the CA with its issuer's name has another key. If a new CA has "
+           "the "
+           "name of an old one, the CA file must contain both until all certificates are replaced";
   return X509_verify_cert_error_string(result);
 }
 

@@ -19,6 +19,8 @@ struct chain_keys {
 
 bool intersects(const authority_set& left, const authority_set& right);
 
+/// Lets the context trust several CAs of one name. Without key identifiers, OpenSSL tries only one of them.
+void choose_issuers_by_signature(SSL_CTX* tls);
 /// Makes each session record the chain that its first handshake has verified. A resumption verifies nothing,
 /// so the context declines it once a certificate of that chain has expired.
 void record_verified_chains(SSL_CTX* tls);

@@ -1,5 +1,7 @@
 #include "actors/net/certificate_checks.hpp"
 
+#include "actors/net/authorities.hpp"
+
 #include <arpa/inet.h>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
@@ -157,7 +159,7 @@ void check_peer_certificate(asio::ssl::context& tls, const tls_files& files, con
       check_validity(tls, files); // names the file and the date
     if (result != X509_V_OK)
       throw tls_error(fmt::format("{}: not trusted by {}: {}", files.certificate, files.ca,
-                                  X509_verify_cert_error_string(result)));
+                                  describe_verify_error(result)));
   }
   check_handshake(tls.native_handle(), tls.native_handle(), files, at);
 }

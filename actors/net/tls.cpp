@@ -147,6 +147,7 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
   }
   if (!files.ca.empty()) {
     loader.load_authorities(files.ca);
+    choose_issuers_by_signature(context.native_handle());
     context.set_verify_mode(mode);
     trust_intermediates(SSL_CTX_get0_param(context.native_handle()));
   }

@@ -78,6 +78,39 @@ def test_nodes_start_in_the_middle_of_a_ca_rotation(cluster, ca, pair):
     cluster.start(pair)
 
 
+def make_namesake(ca):
+    """Gives the CA a common name, and its members certificates without key identifiers."""
+    ca.cluster.run("openssl", "req", "-x509", "-key", ca / "ca.key", "-subj", "/CN=ca", "-out", ca / "ca.pem")
+    for name in "a1", "a2":
+        ca.cluster.run("openssl", "req", "-new", "-key", ca / f"{name}.key", "-subj", f"/CN={name}",
+                       "-out", ca / "request")
+        ca.cluster.run("openssl", "x509", "-req", "-in", ca / "request", "-CA", ca / "ca.pem", "-CAkey", ca / "ca.key",
+                       "-out", ca / f"{name}.pem")
+    return ca
+
+
+def test_a_new_ca_can_have_the_name_of_the_old_one(cluster, ca, pair):
+    old, new = make_namesake(ca), make_namesake(Authority(cluster, "new"))
+    for name in ("a1.pem", "a1.key"):
+        (new / name).replace(old / name)
+    (old / "ca.pem").write_text((old / "ca.pem").read_text() + (new / "ca.pem").read_text())
+    cluster.start(pair)[0].call("SET", "key", "value")
+
+
+def test_a_refusal_says_if_the_ca_has_only_the_name_of_the_issuer(cluster, ca, pair):
+    old, new = make_namesake(ca), make_namesake(Authority(cluster, "new"))
+    reason = "the CA with its issuer's name has another key"
+    pair[1].arguments = ["--peer-certs", new.directory]
+    for node in pair:
+        node.start()
+    cluster.wait("a refusal", lambda: any("certificate signature failure" in node.output() for node in pair))
+    assert reason in pair[0].output() + pair[1].output()
+    pair[0].kill()
+    (old / "ca.pem").write_text((new / "ca.pem").read_text())
+    assert pair[0].start(may_exit=True).await_exit() == 2
+    assert reason in pair[0].output().splitlines()[-1]
+
+
 @pytest.mark.parametrize("option", ["--tls-cert", "--tls-key", "--tls-ca", "--password-file", "--config",
                                     "a1.pem", "a1.key", "ca.pem"])
 def test_an_endless_input_is_refused(cluster, ca, client_ca, pair, option):
