@@ -114,10 +114,7 @@ std::string execute(troupe::node& node, const std::string& line) {
 
 void restore(const troupe::node_options& options, const std::filesystem::path& source) {
   const auto load = std::filesystem::is_directory(source) ? troupe::load_directory : troupe::load_backup;
-  auto loaded = load(source, options.application, options.make_state);
-  if (!loaded.problem.empty())
-    std::cerr << "warning: " << loaded.problem << '\n';
-  troupe::restore(options, std::move(loaded));
+  troupe::restore(options, load(source, options.application, options.make_state));
 }
 
 /// A real upgrade replaces the whole program. This one contains all versions, so that one file can show them.

@@ -74,6 +74,11 @@ TEST_CASE_FIXTURE(queue_nodes, "node upgrade: a changed apply stops a lone node,
   auto loaded = load_directory(directory / "a", "test", job_queue::factory(original));
   CHECK(loaded.problem.c_str() == mismatch);
   std::filesystem::remove_all(directory / "a");
+  CHECK_THROWS_WITH_AS(restore(options_for(0, original, 1),
+                               {.state = job_queue::factory(original)(), .problem = loaded.problem}),
+                       mismatch, std::invalid_argument);
+  CHECK_FALSE(std::filesystem::exists(directory / "a"));
+  loaded.problem.clear();
   restore(options_for(0, original, 1), std::move(loaded));
   CHECK(run(0, original).submit({"COUNT"}).get().value == "1");
 }

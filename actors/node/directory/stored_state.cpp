@@ -105,6 +105,11 @@ loaded_state check_restorable(loaded_state loaded, std::uint32_t program_version
   constexpr std::uint64_t max_position = std::uint64_t{1} << 56U;
   if (!loaded.state)
     throw std::invalid_argument("restore: the loaded state has no state machine");
+  if (!loaded.problem.empty())
+    throw std::invalid_argument(
+        fmt::format("restore: {}. Load the directory with the program that has acknowledged them. To accept "
+                    "this state all the same, clear loaded_state.problem",
+                    loaded.problem));
   if (loaded.term > max_position || loaded.index > max_position || loaded.time < wall_time{} ||
       loaded.time > max_wall_time || loaded.version == 0)
     throw std::invalid_argument("restore: the term, the index, the time or the version is out of range");

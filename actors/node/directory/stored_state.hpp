@@ -13,7 +13,8 @@ loaded_state load_stored_state(disk::file_system& files, std::string_view applic
                                const state_machine_factory& make_state);
 
 /// Returns the state with the position that a restored cluster begins at.
-/// @throws std::invalid_argument if it has no state machine, an impossible position, or a later version
+/// @throws std::invalid_argument if it has no state machine, a `problem`, an impossible position, or a later
+///   version
 loaded_state check_restorable(loaded_state loaded, std::uint32_t program_version = UINT32_MAX);
 
 /// Implements `troupe::restore`. After a failure or a crash, no node starts on the directory, and the call
