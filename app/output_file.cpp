@@ -118,7 +118,9 @@ void write_file(const std::string& path, const std::function<void(std::ostream&)
   auto& out = path == "-" ? std::cout : file;
   if (out)
     fill(out);
-  if (!out.flush())
+  if (out.flush() && file.is_open())
+    file.close(); // some volumes report a failed write only now
+  if (!out)
     throw_write_error(path);
 }
 

@@ -1,5 +1,6 @@
 #include "app/program.hpp"
 
+#include "actors/trace/system_calls.hpp"
 #include "protocol/quote.hpp"
 
 #include <algorithm>
@@ -91,7 +92,7 @@ void reserve_standard_descriptors() {
 
 void finish_output() {
   errno = 0;
-  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0 || !would_close(STDOUT_FILENO))
     throw usage_error(
         fmt::format("standard output: {}", errno != 0 ? std::strerror(errno) : "incomplete write"));
 }

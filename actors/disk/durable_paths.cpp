@@ -123,24 +123,24 @@ new_file::new_file(const std::filesystem::path& path)
     : path_(path), directory_(parent_of(path), posix_file_system::access::unlocked),
       temporary_name_(unfinished_path(path.filename(), directory_.random_key())) {
   check_is_free(path);
-  file_ = directory_.open_new(temporary_name_);
+  directory_.create(temporary_name_, 0);
 }
 
 new_file::~new_file() { ::unlink(directory_.path_of(temporary_name_).c_str()); }
 
 void new_file::append(std::string_view bytes) {
   constexpr std::uint64_t sync_bytes = 2 << 20;
-  file_->write(size_, bytes);
+  directory_.write(temporary_name_, size_, bytes);
   size_ += bytes.size();
   if (size_ - synced_size_ < sync_bytes)
     return;
-  file_->sync();
+  directory_.sync(temporary_name_);
   synced_size_ = size_;
 }
 
 void new_file::publish() {
-  file_->sync();
-  file_.reset(); // a mounted bucket uploads a file when it is closed
+  directory_.sync(temporary_name_);
+  directory_.finish_file(temporary_name_); // a mounted bucket uploads a file when it is closed
   rename_without_replacing(directory_.path_of(temporary_name_), path_);
   try {
     directory_.sync_directory();

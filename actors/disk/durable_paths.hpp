@@ -15,6 +15,7 @@ namespace troupe::disk {
 /// sync directories: the files are still synced, and nothing has been acknowledged to a client.
 class output_directory final : public posix_file_system {
  public:
+  using posix_file_system::finish_file;
   using posix_file_system::posix_file_system;
   void sync_directory() override;
 };
@@ -32,14 +33,13 @@ class new_file {
 
   /// Syncs now and then, so that no backlog of dirty pages delays the syncs of a log.
   void append(std::string_view bytes);
-  /// Syncs the file, and gives it its name.
+  /// Syncs and closes the file, and gives it its name.
   void publish();
 
  private:
   std::filesystem::path path_;
   output_directory directory_;
   std::string temporary_name_;
-  std::unique_ptr<file> file_;
   std::uint64_t size_ = 0, synced_size_ = 0;
 };
 

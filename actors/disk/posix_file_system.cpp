@@ -119,16 +119,22 @@ class posix_file final : public file {
       throw_errno(path_);
   }
   void sync() override {
-    if (retry_on_eintr([&] { return ::fdatasync(descriptor_); }) != 0)
+    sync_data();
+    if (!would_close(descriptor_)) // the file stays open for its readers
       throw_sync_error(path_);
   }
   /// The kernel drops only clean pages.
   void sync_and_drop_cache() {
-    sync();
+    sync_data();
     ::posix_fadvise(descriptor_, 0, 0, POSIX_FADV_DONTNEED);
   }
 
  private:
+  void sync_data() const {
+    if (retry_on_eintr([&] { return ::fdatasync(descriptor_); }) != 0)
+      throw_sync_error(path_);
+  }
+
   std::string path_;
   int descriptor_;
 };
@@ -299,30 +305,43 @@ posix_file_system::open_file& posix_file_system::open_to_write(const std::string
   const auto cached = open_files_.find(name);
   if (cached != open_files_.end())
     return cached->second;
-  return cache_descriptor(name, {open_file_descriptor(name, O_WRONLY)});
+  return open_and_cache(name, O_WRONLY);
 }
 
 /// A small cache suffices, because only the newest files are written.
-posix_file_system::open_file& posix_file_system::cache_descriptor(const std::string& name, open_file opened) {
+posix_file_system::open_file& posix_file_system::open_and_cache(const std::string& name, int flags) {
   constexpr std::size_t max_open_files = 8;
   if (open_files_.size() == max_open_files)
     while (!open_files_.empty())
-      close_file(open_files_.begin()->first);
-  return open_files_.emplace(name, opened).first->second;
+      finish_file(std::string(open_files_.begin()->first));
+  return open_files_.emplace(name, open_file{open_file_descriptor(name, flags)}).first->second;
 }
 
 void posix_file_system::close_file(const std::string& name) {
-  const auto cached = open_files_.find(name);
-  if (cached == open_files_.end())
-    return;
-  ::close(cached->second.descriptor);
-  open_files_.erase(cached);
+  if (const auto cached = open_files_.extract(name))
+    ::close(cached.mapped().descriptor);
+}
+
+void posix_file_system::finish_file(const std::string& name) {
+  if (const auto cached = open_files_.extract(name); cached && ::close(cached.mapped().descriptor) != 0)
+    throw_sync_error(path_of(name));
+}
+
+/// A file that has failed is closed, so that its error does not hit a later attempt.
+void posix_file_system::check_open_files() {
+  for (const auto& [name, opened] : open_files_)
+    if (!would_close(opened.descriptor)) {
+      const auto message = fmt::format("{}: {}", path_of(name), std::strerror(errno));
+      close_file(name);
+      throw disk_error(message);
+    }
 }
 
 void posix_file_system::create(const std::string& name, std::size_t reserved_bytes) {
   close_file(name);
-  const int descriptor = open_file_descriptor(name, O_WRONLY | O_CREAT | O_TRUNC);
-  cache_descriptor(name, {descriptor, reserved_bytes});
+  auto& created = open_and_cache(name, O_WRONLY | O_CREAT | O_TRUNC);
+  created.reserved_bytes = reserved_bytes;
+  const int descriptor = created.descriptor;
   const auto bytes = static_cast<off_t>(reserved_bytes);
   if (bytes == 0 || retry_on_eintr([&] { return ::fallocate(descriptor, 0, 0, bytes); }) == 0)
     return;
@@ -368,11 +387,12 @@ void posix_file_system::sync(const std::string& name) {
   const int descriptor = open_to_write(name).descriptor;
   if (retry_on_eintr([&] { return ::fdatasync(descriptor); }) != 0)
     throw_sync_error(path_of(name));
+  if (lock_ < 0) // such a writer renames its file next, which fails if that is gone
+    return;
   // Data synced to an unlinked file is still lost, and an unlinked lock file no longer excludes other
   // processes.
   check_not_unlinked(name, descriptor);
-  if (lock_ >= 0)
-    check_not_unlinked(lock_name, lock_);
+  check_not_unlinked(lock_name, lock_);
 }
 
 /// Requests only the link count. After a file's timestamps are read, Linux gives its next change a
@@ -385,8 +405,10 @@ void posix_file_system::check_not_unlinked(const std::string& name, int descript
     throw disk_error(fmt::format("{}: was removed while it was in use", posix_file_system::path_of(name)));
 }
 
+/// A new name promises that the file is complete, and often that the files before it are.
 void posix_file_system::rename(const std::string& from, const std::string& to) {
   close_file(to);
+  check_open_files();
   if (retry_on_eintr([&] {
         return ::renameat(directory_descriptor_, from.c_str(), directory_descriptor_, to.c_str());
       }) != 0)

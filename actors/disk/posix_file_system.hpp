@@ -63,7 +63,10 @@ class posix_file_system : public file_system {
   std::string path_of(const std::string& name) const override { return directory_ + '/' + name; }
 
  protected:
+  /// Closes a file whose contents no longer matter.
   void close_file(const std::string& name);
+  /// Closes a file that has been written. Throws if the volume reports only then that a write has failed.
+  void finish_file(const std::string& name);
 
  private:
   struct open_file {
@@ -81,7 +84,9 @@ class posix_file_system : public file_system {
   int open_file_descriptor(const std::string& name, int flags, bool may_wait = true);
   /// Returns the cached descriptor, or opens and caches one.
   open_file& open_to_write(const std::string& name);
-  open_file& cache_descriptor(const std::string& name, open_file opened);
+  open_file& open_and_cache(const std::string& name, int flags);
+  /// Throws if `finish_file` would for any of them.
+  void check_open_files();
   /// Throws if the open file has been unlinked.
   void check_not_unlinked(const std::string& name, int descriptor) const;
   [[noreturn]] void throw_io_error(const std::string& name) const;

@@ -69,7 +69,8 @@ file_sink::~file_sink() {
   }
   work_available_.notify_one();
   writer_.join();
-  ::close(descriptor_);
+  if (descriptor_ >= 0)
+    ::close(descriptor_);
 }
 
 void file_sink::write(std::string_view records) {
@@ -114,6 +115,18 @@ bool file_sink::flush_for(duration timeout) {
   return progress_.wait_for(lock, timeout, [&] { return is_flushed(); });
 }
 
+void file_sink::close_soon() {
+  const std::lock_guard lock(mutex_);
+  close_requested_ = true;
+  work_available_.notify_one();
+}
+
+std::string file_sink::close() {
+  close_soon();
+  flush();
+  return error();
+}
+
 std::string file_sink::error() const {
   const std::lock_guard lock(mutex_);
   return error_;
@@ -133,6 +146,7 @@ void file_sink::writer_loop() {
     records.clear();
     records.swap(pending_);
     const auto last_line = std::exchange(last_line_, {});
+    const bool must_close = std::exchange(close_requested_, false) && descriptor_ >= 0;
     is_writing_ = true;
     flush_requested_ = false;
     auto error = error_;
@@ -144,6 +158,8 @@ void file_sink::writer_loop() {
     }
     if (!error.empty() && !last_line.empty())
       replace_end_of_file(last_line);
+    if (must_close && ::close(std::exchange(descriptor_, -1)) != 0 && error.empty())
+      error = fmt::format("{}: {}", path_, std::strerror(errno));
     lock.lock();
     error_ = std::move(error);
     is_writing_ = false;
@@ -181,7 +197,7 @@ void write_new_file(const std::string& path, const header& metadata, std::string
     records.remove_prefix(bytes);
   }
   recorder(file).end(end);
-  if (const auto error = file.error(); !error.empty()) {
+  if (const auto error = file.close(); !error.empty()) {
     ::unlink(path.c_str());
     throw std::runtime_error(error);
   }

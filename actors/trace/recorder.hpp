@@ -164,19 +164,25 @@ class file_sink : public sink {
   void flush() override;
   /// The same, but returns false after the timeout. The destructor would then block too.
   bool flush_for(duration timeout);
-  /// The first write error, or an empty string. Call after `flush`.
+  /// Has the file closed after the queued records. Some volumes report a failed write only then.
+  void close_soon();
+  /// The same, but waits, and returns `error`. Call it before you report that the trace has been written.
+  std::string close();
+  /// The first error, or an empty string. Call after `flush`.
   std::string error() const;
   const std::string& path() const { return path_; }
 
  private:
   void enqueue(std::string_view records);
-  bool is_flushed() const { return pending_.empty() && last_line_.empty() && !is_writing_; }
+  bool is_flushed() const {
+    return pending_.empty() && last_line_.empty() && !is_writing_ && !close_requested_;
+  }
   void writer_loop();
   std::string write_text_to_file(std::string_view text) const;
   void replace_end_of_file(std::string_view line) const;
 
   std::string path_;
-  int descriptor_; ///< `exit` would wait for a `FILE` that is blocked
+  int descriptor_; ///< -1 once closed. `exit` would wait for a `FILE` that is blocked
 
   mutable std::mutex mutex_;
   std::condition_variable work_available_;
@@ -187,6 +193,7 @@ class file_sink : public sink {
   bool is_writing_ = false;
   bool flush_requested_ = false;
   bool stopping_ = false;
+  bool close_requested_ = false;
   std::thread writer_;
 };
 

@@ -30,4 +30,14 @@ inline int open_private(int directory, const char* path, int flags, bool awaits_
                                                                                        : descriptor);
 }
 
+/// Whether closing the file would succeed. NFS and FUSE may report a failed write only then, also after a
+/// sync. It closes a copy of the descriptor, after which a mounted bucket may refuse further writes. Sets
+/// `errno` if it returns false. Without a descriptor for the copy, it knows of no failure.
+inline bool would_close(int descriptor) {
+  return retry_on_eintr([&] {
+           const int copy = ::fcntl(descriptor, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+           return copy < 0 ? 0 : ::close(copy);
+         }) == 0;
+}
+
 } // namespace troupe

@@ -73,7 +73,7 @@ std::string tracing::finish() {
     return {};
   recorder_.record_event("exit", id_, "", now());
   recorder_.end(now());
-  return file_->error();
+  return file_->close();
 }
 
 } // namespace troupe::app

@@ -167,8 +167,11 @@ void node_trace::finish() {
   recorder_->end(trace_time());
   if (const auto error = file_->error(); !error.empty())
     stop(error);
+  file_->close_soon();
   if (!file_->flush_for(std::chrono::seconds(1)))
     abandon(std::move(file_));
+  else if (const auto error = file_->error(); !error.empty() && !has_stopped_)
+    log_(log_level::warning, "the trace is incomplete: " + error);
   file_.reset();
 }
 

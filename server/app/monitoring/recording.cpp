@@ -91,7 +91,7 @@ void recording::write() {
       if (!cancelled_)
         file.write(chunk);
     trace::recorder(file).end(ended_at_);
-    if (auto write_error = file.error(); !write_error.empty())
+    if (auto write_error = file.close(); !write_error.empty())
       error = std::move(write_error);
   } catch (const std::exception& exception) {
     path.clear();
