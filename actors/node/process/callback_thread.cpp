@@ -4,28 +4,67 @@
 
 namespace troupe::actors {
 
-namespace {
+/// Marks the current thread as running the jobs of one object, and takes the jobs that those start once the
+/// object's own thread accepts none.
+class callback_thread::job_scope {
+ public:
+  explicit job_scope(const callback_thread& owner) : owner_(owner), outer_(std::exchange(innermost, this)) {}
+  ~job_scope() { innermost = outer_; }
+  job_scope(const job_scope&) = delete;
+  job_scope& operator=(const job_scope&) = delete;
 
-/// The object whose job this thread is running.
-thread_local const callback_thread* running_for = nullptr;
+  /// Returns null if this thread is in no job of that object.
+  static job_scope* find(const callback_thread& owner) {
+    auto* scope = innermost;
+    while (scope != nullptr && &scope->owner_ != &owner)
+      scope = scope->outer_;
+    return scope;
+  }
 
-} // namespace
+  void add_follow_up(job next) { follow_ups_.push_back(std::move(next)); }
+  /// Only the time can tell a long chain from an endless one.
+  void run_follow_ups() {
+    const auto deadline = std::chrono::steady_clock::now() + max_follow_up_time;
+    while (!follow_ups_.empty() && std::chrono::steady_clock::now() < deadline)
+      for (auto& next : std::exchange(follow_ups_, {}))
+        owner_.run(std::exchange(next, nullptr));
+  }
+
+ private:
+  static inline thread_local job_scope* innermost = nullptr;
+
+  const callback_thread& owner_;
+  job_scope* outer_;
+  std::vector<job> follow_ups_;
+};
 
 callback_thread::callback_thread(std::function<void(const std::string&)> on_exception)
     : on_exception_(std::move(on_exception)) {}
 
-void callback_thread::post(job next) {
+void callback_thread::post(job next) { enqueue(next); }
+
+bool callback_thread::enqueue(job& next) {
   std::unique_lock lock(mutex_);
   if (is_finishing_)
-    return;
+    return false;
   queue_.push_back(std::move(next));
   const bool must_wake = !is_working_ && queue_.size() == 1;
   lock.unlock(); // otherwise the woken thread would block on the mutex
   if (must_wake)
     changed_.notify_one();
+  return true;
 }
 
-void callback_thread::run_or_post(job next) { running_for == this ? post(std::move(next)) : run(next); }
+void callback_thread::run_or_post(job next) {
+  if (auto* const running = job_scope::find(*this)) {
+    if (!enqueue(next))
+      running->add_follow_up(std::move(next));
+    return;
+  }
+  job_scope scope(*this);
+  run(next);
+  scope.run_follow_ups();
+}
 
 void callback_thread::finish() {
   {
@@ -56,6 +95,7 @@ duration callback_thread::busy_time() const {
 }
 
 std::shared_ptr<void> callback_thread::work() {
+  job_scope scope(*this);
   std::vector<job> taken;
   for (;;) {
     {
@@ -64,7 +104,7 @@ std::shared_ptr<void> callback_thread::work() {
       idle_.notify_all();
       changed_.wait(lock, [this] { return is_finishing_ || !queue_.empty(); });
       if (queue_.empty())
-        return std::move(owner_);
+        break;
       taken.swap(queue_);
       is_working_ = true;
     }
@@ -75,10 +115,12 @@ std::shared_ptr<void> callback_thread::work() {
     taken.clear();
     busy_since_.store({}, std::memory_order_relaxed);
   }
+  scope.run_follow_ups();
+  const std::lock_guard lock(mutex_);
+  return std::move(owner_);
 }
 
 void callback_thread::run(const job& next) const {
-  const auto* const outer = std::exchange(running_for, this);
   try {
     next();
   } catch (const std::exception& error) {
@@ -86,7 +128,6 @@ void callback_thread::run(const job& next) const {
   } catch (...) {
     on_exception_("unknown exception");
   }
-  running_for = outer;
 }
 
 } // namespace troupe::actors

@@ -17,6 +17,7 @@ namespace troupe::actors {
 class callback_thread {
  public:
   using job = std::function<void()>;
+  static constexpr std::chrono::seconds max_follow_up_time{1};
 
   /// @param on_exception  called on the thread, with the message of an exception that has left a job
   explicit callback_thread(std::function<void(const std::string&)> on_exception);
@@ -26,9 +27,10 @@ class callback_thread {
 
   void post(job next);
   /// Runs a job on the calling thread, unless that is already in one of its jobs. It is then posted, so that
-  /// a callback which starts another cannot overflow the stack.
+  /// a callback which starts another cannot overflow the stack. After `finish` or `detach`, it follows on the
+  /// calling thread instead. A chain of such jobs is cut after `max_follow_up_time`.
   void run_or_post(job next);
-  /// Waits for the jobs that have been posted. Later ones are dropped.
+  /// Waits for the jobs that have been posted, and for those that they start. Later posts are dropped.
   void finish();
   /// Like `finish`, but does not wait.
   /// @param owner  keeps this object alive; released when the last job has returned
@@ -41,6 +43,10 @@ class callback_thread {
   duration busy_time() const;
 
  private:
+  class job_scope;
+
+  /// Takes the job, unless the thread is finishing.
+  bool enqueue(job& next);
   /// Returns the owner that `detach` was given.
   std::shared_ptr<void> work();
   void run(const job& next) const;
