@@ -10,8 +10,8 @@ namespace troupe::admin {
 
 constexpr std::size_t max_argument_bytes = 200; ///< in messages
 
-resp_reply admin_client::execute(const arg_list& command) {
-  auto reply = call(command);
+resp_reply admin_client::execute(const arg_list& command, std::size_t max_reply_bytes) {
+  auto reply = call(command, max_reply_bytes);
   if (reply.is_error())
     fail(fmt::format("{}: {}", command[0], reply.text));
   return reply;

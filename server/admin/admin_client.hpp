@@ -41,7 +41,7 @@ class admin_client : public net::resp_client {
       : resp_client(server.address, {server.user, server.password, server.tls.get()}) {}
 
   /// Throws on an error reply.
-  resp_reply execute(const arg_list& command);
+  resp_reply execute(const arg_list& command, std::size_t max_reply_bytes = net::max_status_reply_bytes);
   /// The value of an INFO field; empty if it is absent.
   std::string info_field(const std::string& name);
   /// The non-empty databases.

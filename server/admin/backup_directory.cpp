@@ -2,6 +2,7 @@
 
 #include "actors/disk/durable_paths.hpp"
 #include "actors/disk/metadata_file.hpp"
+#include "actors/disk/record.hpp"
 #include "app/command_line.hpp"
 #include "server/admin/entry_summary.hpp"
 #include "server/admin/import/progress.hpp"
@@ -46,6 +47,22 @@ void check_metadata_sizes(const disk::file_system& files) {
     const auto path = files.path_of(std::string(name));
     if (std::error_code error; std::filesystem::file_size(path, error) > 1U << 20U && !error)
       throw disk::disk_error(path + ": is damaged: it exceeds 1 MiB");
+  }
+}
+
+/// The log of a backup is empty, and each of its segments is read whole. Earlier releases reserved 16 MiB.
+void check_log_size(disk::file_system& files) {
+  constexpr std::uintmax_t max_bytes = 16U << 20U;
+  if (!disk::file_exists(files, backup_manifest::type_name)) // it may be a data directory
+    return;
+  std::uintmax_t total = 0;
+  for (const auto& name : files.list()) {
+    std::error_code error;
+    if (const auto bytes = std::filesystem::file_size(files.path_of(name), error);
+        !error && disk::segment_number(name))
+      total += bytes;
+    if (total > max_bytes)
+      throw disk::disk_error(files.path_of(name) + ": is damaged: the log of the backup exceeds 16 MiB");
   }
 }
 
@@ -98,6 +115,7 @@ backup_manifest restore_backup(const verified_backup& source, std::string direct
 verified_backup verify_backup(const std::string& directory) {
   disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
   check_metadata_sizes(files);
+  check_log_size(files);
   progress lines;
   return recovery::verify_backup(files, report_to(lines));
 }

@@ -10,7 +10,7 @@ namespace troupe::admin {
 
 backup_download::backup_download(const endpoint& node) : address_(node), node_(node) {
   node_.send({"TROUPE", "BACKUP"});
-  const auto first = receive_part();
+  const auto first = receive_part(net::max_status_reply_bytes);
   const auto* const header = std::get_if<cluster::backup_header>(&first);
   constexpr std::int64_t max_ms = std::int64_t{1} << 53U;
   if (!header || header->member == no_replica || header->time.ms < 0 || header->time.ms > max_ms ||
@@ -20,7 +20,8 @@ backup_download::backup_download(const endpoint& node) : address_(node), node_(n
 }
 
 bool backup_download::write_chunk(std::string& out, std::size_t) {
-  const auto part = receive_part();
+  // Only strings are split between parts, so another element can make one much larger than usual.
+  const auto part = receive_part(net::max_data_reply_bytes);
   if (const auto* const data = std::get_if<cluster::backup_data>(&part)) {
     hasher_.add_chunk(data->bytes);
     out += data->bytes;
@@ -45,17 +46,22 @@ void backup_download::confirm() const {
   }
 }
 
-cluster::backup_part backup_download::receive_part() {
+void backup_download::check_unfinished_part(std::size_t max_bytes) const {
+  if (input_.empty())
+    return;
+  const auto line = std::string_view(input_).substr(0, input_.find("\r\n"));
+  if (line.size() > net::reply_parser::max_line_bytes || (input_[0] != '$' && input_[0] != '-'))
+    node_.fail("protocol error: expected a part of a backup");
+  if (line.size() < input_.size() && parse_unsigned(line.substr(1)).value_or(UINT64_MAX) > max_bytes)
+    node_.fail(fmt::format("protocol error: a part of the backup exceeds {} MiB", max_bytes >> 20U));
+}
+
+cluster::backup_part backup_download::receive_part(std::size_t max_bytes) {
   constexpr std::chrono::seconds silence_timeout(60);
-  // Only strings are split between parts, so another element can make one much larger than usual.
-  constexpr std::size_t max_part_bytes = std::size_t{2} << 30U;
   std::string_view rest = input_;
   auto reply = store::next_reply(rest);
   for (; reply.empty(); reply = store::next_reply(rest = input_)) {
-    const auto line_bytes = std::min(input_.find("\r\n"), input_.size());
-    if (input_.size() > max_part_bytes || line_bytes > net::reply_parser::max_line_bytes ||
-        (!input_.empty() && input_[0] != '$' && input_[0] != '-'))
-      node_.fail("protocol error: expected a part of a backup");
+    check_unfinished_part(max_bytes);
     const auto received = node_.receive(silence_timeout);
     if (received.empty())
       node_.fail(fmt::format("nothing received for {} seconds", silence_timeout.count()));

@@ -22,7 +22,8 @@ class backup_download final : public snapshot_writer {
   void confirm() const;
 
  private:
-  cluster::backup_part receive_part();
+  cluster::backup_part receive_part(std::size_t max_bytes);
+  void check_unfinished_part(std::size_t max_bytes) const;
 
   endpoint address_;
   admin_client node_;

@@ -25,13 +25,16 @@ std::string_view take(std::string_view& input, std::size_t max_bytes) {
 
 } // namespace
 
-std::optional<resp_reply> reply_parser::parse(std::string_view& input) {
+std::optional<resp_reply> reply_parser::parse(std::string_view& input, std::size_t max_bytes) {
+  max_bytes_ = max_bytes;
   while (!input.empty()) {
     const bool is_in_string = !unfinished_.empty() && unfinished_.back().value.kind == '$';
     for (auto value = is_in_string ? continue_string(input) : continue_line(input); value;
          value = add_to_innermost(1)) {
-      if (unfinished_.empty())
+      if (unfinished_.empty()) {
+        charged_bytes_ = 0;
         return value;
+      }
       unfinished_.back().value.elements.push_back(std::move(*value));
     }
   }
@@ -62,6 +65,7 @@ std::optional<resp_reply> reply_parser::continue_string(std::string_view& input)
 }
 
 std::optional<resp_reply> reply_parser::begin_value(char kind, std::string_view text) {
+  charge(text.size(), 1);
   if (kind == '+' || kind == '-')
     return resp_reply{kind, std::string(text), {}};
   std::int64_t number = 0;
@@ -74,6 +78,7 @@ std::optional<resp_reply> reply_parser::begin_value(char kind, std::string_view 
     return resp_reply{};
   if (kind == '*' && unfinished_.size() == max_depth)
     throw malformed_reply(fmt::format("the reply is nested too deeply: the limit is {} levels", max_depth));
+  charge(static_cast<std::size_t>(number), kind == '*' ? sizeof(resp_reply) : 1);
   unfinished_.push_back({{kind, {}, {}}, static_cast<std::size_t>(number) + (kind == '$' ? crlf.size() : 0)});
   return add_to_innermost(0); // an array may be empty
 }
@@ -85,6 +90,12 @@ std::optional<resp_reply> reply_parser::add_to_innermost(std::size_t count) {
   auto value = std::move(unfinished_.back().value);
   unfinished_.pop_back();
   return value;
+}
+
+void reply_parser::charge(std::size_t count, std::size_t bytes_each) {
+  if (count > (max_bytes_ - charged_bytes_) / bytes_each)
+    throw malformed_reply(fmt::format("the reply exceeds {} MiB", max_bytes_ >> 20U));
+  charged_bytes_ += count * bytes_each;
 }
 
 } // namespace troupe::net

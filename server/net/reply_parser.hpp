@@ -22,6 +22,11 @@ struct resp_reply {
   }
 };
 
+/// The most that one reply may take in memory, where each element of an array counts as a `resp_reply`.
+inline constexpr std::size_t max_status_reply_bytes = std::size_t{64} << 20U;
+/// The same for a reply that can hold a client's data, such as that of DUMP.
+inline constexpr std::size_t max_data_reply_bytes = std::size_t{2} << 30U;
+
 struct malformed_reply : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
@@ -37,8 +42,10 @@ class reply_parser {
 
   /// Consumes `input` up to the end of the next reply, and returns that. If the reply is incomplete, consumes
   /// everything and returns nullopt.
-  /// @throws malformed_reply, after which the parser is unusable
-  std::optional<resp_reply> parse(std::string_view& input);
+  /// @param max_bytes  for that reply; must not change before it is complete
+  /// @throws malformed_reply, after which the parser is unusable. A declared length suffices to exceed the
+  /// limit.
+  std::optional<resp_reply> parse(std::string_view& input, std::size_t max_bytes = max_status_reply_bytes);
 
  private:
   /// An array that lacks elements, or a bulk string that lacks bytes, including those of its CRLF.
@@ -52,7 +59,10 @@ class reply_parser {
   std::optional<resp_reply> continue_string(std::string_view& input);
   std::optional<resp_reply> begin_value(char kind, std::string_view text);
   std::optional<resp_reply> add_to_innermost(std::size_t count);
+  void charge(std::size_t count, std::size_t bytes_each);
 
+  std::size_t max_bytes_ = 0;
+  std::size_t charged_bytes_ = 0; ///< of the current reply
   std::string line_;
   std::vector<unfinished_value> unfinished_; ///< the innermost is last
 };

@@ -89,18 +89,21 @@ void resp_client::connect(asio::ssl::context* tls) {
     fail(fmt::format("TLS: {}", error.message()));
 }
 
-void resp_client::call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done) {
+void resp_client::call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done,
+                       std::size_t max_reply_bytes) {
   for (const auto& command : commands)
     resp::append_command(unsent_, command);
-  pending_.push_back({commands.size(), std::move(on_done), {}});
+  pending_.push_back({commands.size(), max_reply_bytes, std::move(on_done), {}});
   write();
   read();
 }
 
-resp_client::reply_list resp_client::call_all(const std::vector<arg_list>& commands) {
+resp_client::reply_list resp_client::call_all(const std::vector<arg_list>& commands,
+                                              std::size_t max_reply_bytes) {
   reply_list replies;
   if (!commands.empty())
-    call(commands, [&replies](reply_list received) { replies = std::move(received); });
+    call(
+        commands, [&replies](reply_list received) { replies = std::move(received); }, max_reply_bytes);
   while (has_pending())
     wait();
   return replies;
@@ -165,10 +168,10 @@ void resp_client::start_read() {
 void resp_client::parse_replies() try {
   std::string_view rest = input_;
   while (!pending_.empty()) {
-    auto reply = parser_.parse(rest);
+    auto& first = pending_.front();
+    auto reply = parser_.parse(rest, first.max_reply_bytes);
     if (!reply)
       break;
-    auto& first = pending_.front();
     first.replies.push_back(std::move(*reply));
     if (first.replies.size() < first.commands)
       continue;

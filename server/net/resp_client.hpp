@@ -48,10 +48,15 @@ class resp_client {
   resp_client& operator=(const resp_client&) = delete;
 
   /// Pipelines the commands. `on_done` receives all their replies.
-  void call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done);
+  /// @param max_reply_bytes  for each reply; a larger one is a connection error
+  void call(const std::vector<arg_list>& commands, std::function<void(reply_list)> on_done,
+            std::size_t max_reply_bytes = max_status_reply_bytes);
   /// Pipelines the commands, and blocks until all their replies have arrived.
-  reply_list call_all(const std::vector<arg_list>& commands);
-  resp_reply call(const arg_list& command) { return std::move(call_all({command}).front()); }
+  reply_list call_all(const std::vector<arg_list>& commands,
+                      std::size_t max_reply_bytes = max_status_reply_bytes);
+  resp_reply call(const arg_list& command, std::size_t max_reply_bytes = max_status_reply_bytes) {
+    return std::move(call_all({command}, max_reply_bytes).front());
+  }
   /// Whether any reply is outstanding.
   bool has_pending() const { return !pending_.empty(); }
   /// Runs one handler of the io_context, which may belong to another connection. Throws on timeout.
@@ -72,6 +77,7 @@ class resp_client {
  private:
   struct pending_batch {
     std::size_t commands;
+    std::size_t max_reply_bytes;
     std::function<void(reply_list)> on_done;
     reply_list replies;
   };

@@ -128,7 +128,7 @@ void background_load::send_hostile_requests(const std::stop_token& stop, std::si
       commands.push_back({"EXEC"});
     }
     const auto began = load_clock::now();
-    auto replies = conn.execute_all(commands);
+    auto replies = conn.execute_all(commands, net::max_data_reply_bytes);
     std::optional<net::resp_reply> last_reply;
     if (replies)
       last_reply = std::move(replies->back());

@@ -25,12 +25,13 @@ std::optional<net::resp_reply> failover_client::execute(const std::vector<std::s
 }
 
 std::optional<std::vector<net::resp_reply>>
-failover_client::execute_all(const std::vector<std::vector<std::string>>& commands) {
+failover_client::execute_all(const std::vector<std::vector<std::string>>& commands,
+                             std::size_t max_reply_bytes) {
   if (!ensure_connected())
     return std::nullopt;
   server_ = session_->address();
   try {
-    return session_->call_all(commands);
+    return session_->call_all(commands, max_reply_bytes);
   } catch (const std::runtime_error&) {
     disconnect();
     return std::nullopt;

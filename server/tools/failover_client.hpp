@@ -33,7 +33,8 @@ class failover_client {
   std::optional<net::resp_reply> execute(const std::vector<std::string>& command);
   /// Pipelines the commands, and returns all their replies, or nullopt if the connection failed.
   std::optional<std::vector<net::resp_reply>>
-  execute_all(const std::vector<std::vector<std::string>>& commands);
+  execute_all(const std::vector<std::vector<std::string>>& commands,
+              std::size_t max_reply_bytes = net::max_status_reply_bytes);
   /// Like execute(), but also returns nullopt if WAIT reports fewer than `wait_replicas` replicas.
   std::optional<net::resp_reply> execute_write(const std::vector<std::string>& command);
   /// Runs `attempt`, which sends commands for one slot and returns the decisive reply. After MOVED, runs it

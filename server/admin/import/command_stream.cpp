@@ -56,7 +56,14 @@ std::optional<std::size_t> command_stream::read_header(char kind) {
     throw std::runtime_error(
         fmt::format("the replication stream is malformed at offset {}", offset_ + command_bytes_));
   consume(end + 2);
-  return static_cast<std::size_t>(*number);
+  const auto declared = static_cast<std::size_t>(*number);
+  constexpr auto max_bytes = net::max_data_reply_bytes;
+  const auto used =
+      std::min<std::size_t>(command_bytes_ + arg_count_.value_or(0) * sizeof(std::string), max_bytes);
+  if (declared > (max_bytes - used) / (kind == '*' ? sizeof(std::string) : 1))
+    throw std::runtime_error(fmt::format("the command at offset {} of the replication stream exceeds {} MiB",
+                                         offset_, max_bytes >> 20U));
+  return declared;
 }
 
 void command_stream::consume(std::size_t bytes) {

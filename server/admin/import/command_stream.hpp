@@ -12,7 +12,8 @@ struct replicated_command {
   arg_list args; ///< the name is in upper case
 };
 
-/// Unlike the server's parser, it has no size limits, and it counts bytes. It handles SELECT itself.
+/// Unlike the server's parser, it accepts a command of up to `net::max_data_reply_bytes`, and it counts
+/// bytes. It handles SELECT itself.
 class command_stream {
  public:
   /// @param offset, database  at the first byte
@@ -20,7 +21,7 @@ class command_stream {
 
   void feed(std::string_view bytes);
   /// Returns nullopt if it needs more bytes or has reached `limit`. Throws a std::runtime_error if the stream
-  /// is malformed.
+  /// is malformed, or a command is too large.
   std::optional<replicated_command> next(std::uint64_t limit);
   /// The end of the last complete command.
   std::uint64_t offset() const { return offset_; }

@@ -26,7 +26,7 @@ std::optional<replication_position> parse_full_resync(std::string_view line) {
 replica_connection::replica_connection(const endpoint& master, purpose use) : master_(master) {
   // Each server rejects the options that it does not know. Valkey sends field TTLs only to version 9.
   std::vector<arg_list> options{{"CLIENT", "SETNAME", "troupe-import"},
-                                {"REPLCONF", "capa", "eof", "capa", "psync2"},
+                                {"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "troupe-streams"},
                                 {"REPLCONF", "version", "9.0.0"}};
   if (use == purpose::snapshot_only)
     options.push_back({"REPLCONF", "rdb-only", "1"});
@@ -77,6 +77,8 @@ void replica_connection::receive_file(const std::string& header, spool_file& fil
     file.append(std::string_view(input_).substr(0, bytes));
     input_.erase(0, has_mark ? input_.size() : bytes);
     stored += bytes;
+    if (!file.may_be_rdb())
+      master_.fail("protocol error: the snapshot is not an RDB file");
     if (has_mark || stored == *length)
       return;
     receiving.report(

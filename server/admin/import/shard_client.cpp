@@ -85,7 +85,9 @@ bool shard_client::run_round(queue_map& queues) {
     add_request(queue, next.pipeline);
   }
   for (auto& [client, next] : exchanges)
-    client->call(next.pipeline, [out = &next.replies](reply_list replies) { *out = std::move(replies); });
+    client->call(
+        next.pipeline, [out = &next.replies](reply_list replies) { *out = std::move(replies); },
+        net::max_data_reply_bytes);
   await_replies();
   bool has_progressed = false;
   for (const auto& [client, next] : exchanges) {

@@ -44,12 +44,12 @@ reply_list source_reader::execute_all(const std::vector<arg_list>& commands) {
   reply_list replies;
   try {
     if (connection_)
-      replies = connection_->call_all(commands);
+      replies = connection_->call_all(commands, net::max_data_reply_bytes);
   } catch (const std::runtime_error&) {
     connection_.reset();
   }
   if (!connection_)
-    replies = connection_.emplace(source_).call_all(commands);
+    replies = connection_.emplace(source_).call_all(commands, net::max_data_reply_bytes);
   if (const auto error = std::ranges::find_if(replies, is_temporary_error); error != replies.end())
     connection_->fail(error->text);
   return replies;

@@ -15,14 +15,6 @@ namespace {
 
 constexpr std::size_t file_chunk_bytes = 256 << 10;
 
-/// Any other file than an RDB file is refused for its beginning. Its rest could fill the disk.
-bool is_worth_copying(const spool_file& so_far) {
-  if (so_far.size() < file_chunk_bytes || so_far.size() >= 2 * file_chunk_bytes) // too early, or checked
-    return true;
-  const auto beginning = so_far.read(0);
-  return beginning.starts_with("REDIS") || beginning.starts_with("VALKEY");
-}
-
 } // namespace
 
 spool_file::spool_file()
@@ -48,7 +40,7 @@ spool_file spool_file::open(const std::string& path) {
     if (bytes < 0)
       file.fail();
     copy.append({buffer.data(), static_cast<std::size_t>(bytes)});
-    if (!is_worth_copying(copy))
+    if (!copy.may_be_rdb())
       break;
   }
   return copy;
@@ -90,6 +82,14 @@ std::string spool_file::read(std::uint64_t offset) const {
     fail();
   chunk.resize(static_cast<std::size_t>(bytes));
   return chunk;
+}
+
+bool spool_file::may_be_rdb() const {
+  if (const auto bytes = size();
+      bytes < file_chunk_bytes || bytes >= 2 * file_chunk_bytes) // too early, or checked
+    return true;
+  const auto beginning = read(0);
+  return beginning.starts_with("REDIS") || beginning.starts_with("VALKEY");
 }
 
 void spool_file::discard_before(std::uint64_t offset) {

@@ -22,6 +22,9 @@ class spool_file {
   std::uint64_t size() const;
   /// Returns the next chunk; empty at the end of the file.
   std::string read(std::uint64_t offset) const;
+  /// Call after each append of at most one chunk. False if the beginning shows that this is no RDB file,
+  /// whose rest could fill the disk.
+  bool may_be_rdb() const;
   /// Frees the disk space before `offset`, if the file system can.
   void discard_before(std::uint64_t offset);
 

@@ -127,11 +127,14 @@ void target_writer::flush() {
     return;
   }
   ++batches_in_flight_;
-  target_.call(sent->commands, [this, sent, offset = marked_](const reply_list& replies) {
-    complete(*sent, replies);
-    confirmed_ = offset;
-    --batches_in_flight_;
-  });
+  target_.call(
+      sent->commands,
+      [this, sent, offset = marked_](const reply_list& replies) {
+        complete(*sent, replies);
+        confirmed_ = offset;
+        --batches_in_flight_;
+      },
+      net::max_data_reply_bytes);
 }
 
 void target_writer::complete(const batch& sent, const reply_list& replies) {

@@ -58,7 +58,7 @@ TEST_CASE("reply parser: malformed input fails without waiting for more") {
     CHECK_THROWS_WITH(parse_in_pieces(text, 1), "the reply is not valid RESP");
 }
 
-TEST_CASE("reply parser: lines and nesting have limits, but strings and arrays have none") {
+TEST_CASE("reply parser: lines and nesting have limits, which strings and arrays may exceed") {
   const std::string longest((1U << 20U) - 3, 'x');
   CHECK(parse_in_pieces('+' + longest + "\r\n", 1'000).at(0).text.size() == longest.size());
   CHECK_THROWS_WITH(parse_in_pieces('+' + longest + "xxx", 1'000), "a line of the reply exceeds 1 MiB");
@@ -68,7 +68,17 @@ TEST_CASE("reply parser: lines and nesting have limits, but strings and arrays h
   CHECK(parse_in_pieces("$3000000\r\n" + std::string(3'000'000, 'x') + "\r\n", 1'000).at(0).text.size() ==
         3'000'000);
   CHECK(parse_in_pieces("*300000\r\n" + repeated(":1\r\n", 300'000), 4).at(0).elements.size() == 300'000);
-  CHECK(parse_in_pieces("*9223372036854775807\r\n$9223372036854775807\r\nx", 1).empty());
+}
+
+TEST_CASE("reply parser: a reply that declares too much is refused at once, and each has its own limit") {
+  for (const std::string_view text : {"*9223372036854775807\r\n", "$9223372036854775807\r\n", "$67108864\r\n",
+                                      "*2\r\n*600000\r\n*600000\r\n"})
+    CHECK_THROWS_WITH(parse_in_pieces(text, 1), "the reply exceeds 64 MiB");
+  CHECK(parse_in_pieces("$67108800\r\nx", 1).empty());
+  reply_parser parser;
+  const auto text = repeated("$600\r\n" + std::string(600, 'x') + "\r\n", 2);
+  for (std::string_view input = text; !input.empty();)
+    CHECK(parser.parse(input, 1'000).has_value());
 }
 
 } // namespace troupe::test::reply_parser_test
