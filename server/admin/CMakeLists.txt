@@ -31,6 +31,7 @@ add_executable(troupe-admin
   import/source_reader.cpp
   import/spool_file.cpp
   import/stale_keys.cpp
+  import/stream_info.cpp
   import/target_writer.cpp
   import/translation.cpp)
 target_link_libraries(troupe-admin

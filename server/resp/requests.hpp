@@ -80,6 +80,7 @@ struct export_request {
   cluster::request_key key{};
   store::rdb::dialect dialect = store::rdb::dialect::portable;
   bool is_functions_only = false;
+  bool reads_any_stream = false; ///< see server/store/rdb/unportable.hpp
   bool is_psync = false;
   bool is_backup = false; ///< a snapshot instead of an RDB file; see server/cluster/backup_stream.hpp
   TROUPE_CODED_FIELDS("export_request", 40, key);

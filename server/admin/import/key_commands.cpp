@@ -3,6 +3,7 @@
 #include "server/resp/limits.hpp"
 #include "server/resp/node_status.hpp"
 #include "server/store/rdb/payload.hpp"
+#include "server/store/rdb/unportable.hpp"
 #include "server/store/reply.hpp"
 
 #include <fmt/format.h>
@@ -145,22 +146,12 @@ struct value_chunks {
   }
 };
 
-/// Valkey 9.1 and Redis 8.8 encode stream elements of these sizes differently from their predecessors. They
-/// accept the older form in RESTORE, and then abort when a client reads it.
-bool has_version_dependent_encoding(const store::stream& stream) {
-  for (std::size_t rank = 0; rank < stream.entries().size(); ++rank)
-    for (auto entry = stream.entries().at(rank); !entry.fields.empty();)
-      if (const auto size = entry.fields.next().size(); size == 16'378 || size == 2'097'146)
-        return true;
-  return false;
-}
-
 /// Returns nullopt if the value is too large, or has no payload that every target reads.
 std::optional<arg_list> restore_command(const key_record& record) {
   if (store::value_bytes(record.value) > max_restored_value_bytes)
     return std::nullopt;
   if (const auto* const stream = record.value.as<store::stream>();
-      stream != nullptr && has_version_dependent_encoding(*stream))
+      stream != nullptr && store::rdb::find_unportable_size(*stream))
     return std::nullopt;
   // 0 means that there is no TTL.
   const auto expires_at = record.expires_at_ms ? std::max<std::int64_t>(*record.expires_at_ms, 1) : 0;

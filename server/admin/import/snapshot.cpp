@@ -2,6 +2,7 @@
 
 #include "server/admin/import/progress.hpp"
 #include "server/admin/import/server_group.hpp"
+#include "server/admin/import/stream_info.hpp"
 #include "server/store/rdb/codes.hpp"
 #include "server/store/rdb/payload.hpp"
 
@@ -59,6 +60,7 @@ class payload_assembler {
   payload_assembler(spool_file& file, bool is_from_troupe)
       : file_(file), is_from_troupe_(is_from_troupe), buffer_(rdb_header_bytes, ' ') {}
 
+  bool is_from_troupe() const { return is_from_troupe_; }
   static bool is_payload(const resp_reply& reply) {
     return reply.kind == '$' && reply.text.size() >= footer_bytes;
   }
@@ -119,12 +121,17 @@ void dump_keys(admin_client& server, std::uint64_t database, const arg_list& key
   for (const char* name : {"PTTL", "DUMP"})
     for (const auto& key : keys)
       commands.push_back({name, key});
-  const auto replies = server.call_all(commands);
+  auto replies = server.call_all(commands, net::max_data_reply_bytes);
   const auto now_ms =
       static_cast<std::uint64_t>(replies[0].is_error() ? unix_now_ms() : parse_time_ms(replies[0]));
   for (std::size_t n = 0; n < keys.size(); ++n) {
     const auto& ttl = replies[1 + n];
-    const auto& payload = replies[1 + keys.size() + n];
+    auto& payload = replies[1 + keys.size() + n];
+    if (payload.is_error() && out.is_from_troupe())
+      if (auto stream = read_stream_info(server, keys[n]))
+        payload = {'$',
+                   store::rdb::encode_payload(store::value(std::move(*stream)), store::rdb::dialect::redis),
+                   {}};
     const auto ttl_ms = parse_unsigned(ttl.text);
     if (ttl.is_error() || payload.is_error())
       refused.push_back({describe_key(database, keys[n]), ttl.is_error() ? ttl.text : payload.text});
@@ -142,7 +149,7 @@ void dump_database(admin_client& server, std::uint64_t database, payload_assembl
   progress scanning;
   std::string cursor = "0";
   do {
-    const auto found = server.execute({"SCAN", cursor, "COUNT", "200"});
+    const auto found = server.execute({"SCAN", cursor, "COUNT", "200"}, net::max_data_reply_bytes);
     cursor = found.elements.at(0).text;
     arg_list keys;
     for (const auto& key : found.elements.at(1).elements)
@@ -238,7 +245,8 @@ snapshot scan_snapshot(const endpoint& server) {
   require_all_data(source);
   snapshot result{server.address};
   payload_assembler out(result.file, !source.info_field("raft_cluster").empty());
-  if (const auto libraries = source.call({"FUNCTION", "DUMP"}); out.is_payload(libraries))
+  if (const auto libraries = source.call({"FUNCTION", "DUMP"}, net::max_data_reply_bytes);
+      out.is_payload(libraries))
     out.add_libraries(libraries.text);
   else if (!libraries.text.starts_with("ERR unknown command"))
     result.refused.push_back({"every function library", libraries.text});

@@ -27,7 +27,7 @@ struct snapshot_summary {
   std::uint64_t stream_database = 0;     ///< selected where the replication stream continues
   std::set<std::string> skipped_modules; ///< they have data outside keys
   std::vector<omission> omissions;       ///< what is missing from the file, or was skipped in it
-  bool is_from_cluster = false;          ///< only Redis 7.4 and Valkey 8 and later record this
+  bool is_from_cluster = false;          ///< Redis records this since 7.4, and Valkey since 8
 };
 
 /// Troupe does not replay append-only files, and each of them is only a part of the data.

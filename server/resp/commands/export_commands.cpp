@@ -24,6 +24,7 @@ std::string set_option(export_options& options, std::string_view name, std::stri
     options.is_functions_only = true;
   } else if (is("capa")) {
     options.accepts_eof_mark |= equals_ignore_case(value, "eof");
+    options.reads_any_stream |= equals_ignore_case(value, "troupe-streams");
   } else if (is("version")) {
     constexpr std::int64_t first_with_field_ttls = 9;
     options.is_valkey_9 = store::parse_integer(value.substr(0, value.find('.'))) >= first_with_field_ttls;
@@ -57,6 +58,7 @@ void sync(local_context& ctx) {
   begin_export(
       ctx, {.dialect = options.is_valkey_9 ? store::rdb::dialect::valkey : ctx.server.settings().rdb_dialect,
             .is_functions_only = options.is_functions_only,
+            .reads_any_stream = options.reads_any_stream,
             .is_psync = ctx.args.size() > 1});
 }
 

@@ -113,7 +113,8 @@ struct export_options {
   bool is_rdb_only = false; ///< the client expects no writes after the file
   bool is_functions_only = false;
   bool accepts_eof_mark = false;
-  bool is_valkey_9 = false; ///< or later, so the client reads that dialect
+  bool is_valkey_9 = false;      ///< or later, so the client reads that dialect
+  bool reads_any_stream = false; ///< see server/store/rdb/unportable.hpp
 };
 
 /// Per-client settings. RESET restores most of them.

@@ -18,7 +18,9 @@ class rdb_reply final : public snapshot_writer {
       : file_(state.keyspace().state(), request.dialect,
               request.is_functions_only ? store::rdb::file_contents::libraries
                                         : store::rdb::file_contents::all,
-              state.open_view()) {
+              state.open_view(),
+              request.reads_any_stream ? store::rdb::file_audience::troupe
+                                       : store::rdb::file_audience::any_server) {
     // The size is not known in advance, so the file ends with a mark. The mark is chosen when the view is
     // taken, so a client cannot put it into a value to truncate the file.
     constexpr std::size_t mark_bytes = 40;

@@ -3,15 +3,36 @@
 #include "server/store/execution/command_context.hpp"
 #include "server/store/keyspace_state.hpp"
 #include "server/store/rdb/bytes.hpp"
+#include "server/store/rdb/unportable.hpp"
 
 #include <fmt/format.h>
 
 namespace troupe::store::rdb {
 
+namespace {
+
+bool stores_all_slots(const cluster::shard_state& shard) {
+  std::size_t count = 0;
+  for (const auto& range : shard.stored_slots())
+    count += range.size();
+  return count == cluster::slot_count;
+}
+
+void put_aux_field(std::string& out, std::string_view name, std::string_view text) {
+  put_code(out, opcode::aux);
+  put_string(out, name);
+  put_string(out, text);
+}
+
+} // namespace
+
 file_writer::file_writer(const keyspace_data& state, dialect target, file_contents contents,
-                         std::unique_ptr<keyspace_view> keys)
+                         std::unique_ptr<keyspace_view> keys, file_audience audience)
     : options_{target, state.shared.offset, state.shared.now}, keys_(std::move(keys)),
-      libraries_(state.libraries.all()), phase_(target == dialect::portable ? phase::check : phase::header) {
+      libraries_(state.libraries.all()), audience_(audience),
+      lacks_slots_(contents == file_contents::all && state.shard && !stores_all_slots(*state.shard)),
+      phase_(target == dialect::portable || audience == file_audience::any_server ? phase::check
+                                                                                  : phase::header) {
   if (contents != file_contents::all)
     keys_ = std::make_unique<keyspace_view>(std::span<const database>());
   else if (!keys_)
@@ -31,7 +52,9 @@ bool file_writer::write_chunk(std::string& out, std::size_t bytes) {
 }
 
 void file_writer::write_next(std::string& out) {
-  if (phase_ == phase::check)
+  if (unchecked_entries_ > 0)
+    check_stream_entry();
+  else if (phase_ == phase::check)
     check_item();
   else if (phase_ == phase::header)
     write_header(out);
@@ -45,25 +68,42 @@ void file_writer::write_next(std::string& out) {
 
 /// Once the transfer has begun, the protocol has no way to report an error.
 void file_writer::check_item() {
-  const auto* const entry = keys_->next(keyspace_view::pass::preliminary);
-  if (!entry) {
+  checked_item_ = keys_->next(keyspace_view::pass::preliminary);
+  if (!checked_item_) {
     keys_->rewind();
     phase_ = phase::header;
-  } else if (has_field_ttls(entry->value->value, options_.now) && deadline(*entry->value) > options_.now) {
-    throw format_error(
-        fmt::format("key {} in database {} has TTLs on hash fields, which RDB 10 cannot express; "
-                    "use CONFIG SET rdb-dialect redis (7.4 or later) or valkey (9 or later)",
-                    quote_key(entry->value.key()), keys_->database_index()));
+    return;
   }
+  const auto stored = *checked_item_->value;
+  if (deadline(stored) <= options_.now)
+    return;
+  if (options_.target == dialect::portable && has_field_ttls(stored.value, options_.now))
+    refuse_checked_key("has TTLs on hash fields, which RDB 10 cannot express; "
+                       "use CONFIG SET rdb-dialect redis (7.4 or later) or valkey (9 or later)");
+  if (const auto* const source = stored.value.as<stream>(); source && audience_ == file_audience::any_server)
+    unchecked_entries_ = source->entries().size();
+}
+
+void file_writer::check_stream_entry() {
+  const auto stored = *checked_item_->value;
+  if (const auto size =
+          find_unportable_size(stored.value.as<stream>()->entries().at(--unchecked_entries_).fields))
+    refuse_checked_key(unportable_size_error(*size));
+}
+
+void file_writer::refuse_checked_key(std::string_view reason) const {
+  throw format_error(fmt::format("key {} in database {} {}", quote_key(checked_item_->value.key()),
+                                 keys_->database_index(), reason));
 }
 
 void file_writer::write_header(std::string& out) {
   const auto version = version_of(options_.target);
   out += options_.target == dialect::valkey ? fmt::format("VALKEY{:03}", version)
                                             : fmt::format("REDIS{:04}", version);
-  put_code(out, opcode::aux);
-  put_string(out, "ctime");
-  put_string(out, std::to_string(options_.offset.to_unix(options_.now) / 1000));
+  put_aux_field(out, "ctime", std::to_string(options_.offset.to_unix(options_.now) / 1000));
+  // This field marks the file of one shard, as in Valkey, which requires a slot and two hints for its tables.
+  if (lacks_slots_)
+    put_aux_field(out, "slot-info", "0,0,0");
   phase_ = phase::libraries;
 }
 

@@ -32,6 +32,12 @@ enum listpack_prefix : std::uint8_t {
   lp_int64 = 0xF4,
 };
 
+/// The layouts differ only for entries of 2^14 - 1, 2^21 - 1 or 2^28 - 1 bytes. Only Troupe reads both.
+enum class listpack_layout : unsigned char {
+  original, ///< the size at the end of such an entry has a leading zero byte
+  compact,  ///< as Redis 8.8 and Valkey 9.1 write it
+};
+
 /// A listpack entry ends with its size, seven bits to a byte, so that it can be found from behind.
 std::string back_length(std::uint64_t size, listpack_layout layout) {
   const auto padded_size = layout == listpack_layout::original && size > 127 ? size + 1 : size;
@@ -224,7 +230,7 @@ void listpack_builder::add(std::int64_t number) {
 }
 
 void listpack_builder::finish_entry(std::size_t begin) {
-  entries_ += back_length(entries_.size() - begin, layout_);
+  entries_ += back_length(entries_.size() - begin, listpack_layout::compact);
   ++count_;
 }
 

@@ -11,12 +11,6 @@ namespace troupe::store::rdb {
 
 enum class packing : unsigned char { listpack, ziplist, zipmap, intset };
 
-/// The layouts differ only for entries of 2^14 - 1, 2^21 - 1 or 2^28 - 1 bytes. No server reads both.
-enum class listpack_layout : unsigned char {
-  original, ///< the size at the end of such an entry has a leading zero byte
-  compact,  ///< as Redis 8.8 and Valkey 9.1 write it
-};
-
 /// A view of a string in a sequence, or the decimal form of an integer.
 class packed_element {
  public:
@@ -64,11 +58,9 @@ class packed_reader {
   std::int64_t previous_integer_ = 0;  ///< intset
 };
 
-/// Builds a listpack in Redis's layout.
+/// Builds a listpack in Redis's layout. Not every server reads a string that has one of `unportable_sizes`.
 class listpack_builder {
  public:
-  explicit listpack_builder(listpack_layout layout) : layout_(layout) {}
-
   void add(std::string_view text);
   void add(std::int64_t number);
   std::string finish() const;
@@ -76,7 +68,6 @@ class listpack_builder {
  private:
   void finish_entry(std::size_t begin);
 
-  listpack_layout layout_;
   std::string entries_;
   std::uint64_t count_ = 0;
 };

@@ -103,8 +103,7 @@ class stream_encoder final : public value_writer {
     for (node_size size; !size.is_full() && rank_ < entries().size();)
       size.add(members.emplace_back(entries().at(rank_++)));
     const auto& master = members.front();
-    listpack_builder node(type_ == type_code::stream_2 ? listpack_layout::original
-                                                       : listpack_layout::compact);
+    listpack_builder node;
     node.add(std::ssize(members));
     node.add(std::int64_t{0}); // deleted entries
     node.add(pair_count(master));

@@ -165,16 +165,39 @@ TEST_CASE("RDB: RESTORE reads the encodings of old and new versions") {
                       sealed(from_hex("1b" + node_hex + "01 0101 0101 0000 01 00 0505 00 0000"))) == "OK");
 }
 
-TEST_CASE("RDB: the dialect selects the listpack layout for an entry of 16383 bytes") {
-  for (const auto& [dialect, size_hex] :
-       {std::pair{"portable", "71 00ffff 0401"}, {"valkey", "71 7fff 0401"}}) {
+TEST_CASE("RDB: RESTORE reads both layouts of a listpack entry of 16383 bytes") {
+  const std::string text(16'378, 'q');
+  for (const auto& [header_hex, size_hex] :
+       {std::pair{"8000004009 09400000", "00ffff"}, {"8000004008 08400000", "7fff"}}) {
     dump_fixture keys;
-    keys.run(cluster::by_node(cluster::change_settings{{{"rdb-dialect", dialect}}}));
-    keys.run("XADD x 1-1 a " + std::string(16'378, 'q'));
-    const auto payload = keys.bulk("DUMP x");
-    CHECK(payload.find(from_hex(size_hex)) != payload.npos);
-    CHECK(keys.run_with("RESTORE copy 0 %", payload) == "OK");
+    const auto body =
+        from_hex(fmt::format("14 {} 0100 f0fa3f0000", header_hex)) + text + from_hex(size_hex) + '\xFF';
+    CHECK(keys.run_with("RESTORE k 0 %", sealed(body)) == "OK");
+    CHECK(keys.run("SISMEMBER k " + text) == "1");
   }
+}
+
+TEST_CASE("RDB: only Troupe gets a file with a stream that some reader would abort on") {
+  dump_fixture keys;
+  keys.run("XADD x 1-1 a " + std::string(16'378, 'q'));
+  for (int n = 0; n < 10'000; ++n) // more than one chunk checks
+    keys.run("XADD x 2-* a b");
+  const auto write = [&](rdb::file_audience audience) {
+    rdb::file_writer writer(keys.state.state(), rdb::dialect::redis, rdb::file_contents::all, nullptr,
+                            audience);
+    std::string file;
+    try {
+      while (!writer.write_chunk(file, 1'000)) {
+      }
+    } catch (const rdb::format_error& error) {
+      file += error.what();
+    }
+    return file;
+  };
+  CHECK(write(rdb::file_audience::any_server).starts_with("key 'x' in database 0 is a stream"));
+  CHECK(read_file(write(rdb::file_audience::troupe)).size() == 1);
+  keys.run("XDEL x 1-1");
+  CHECK(read_file(write(rdb::file_audience::any_server)).size() == 1);
 }
 
 TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes nothing") {
