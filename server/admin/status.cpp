@@ -148,6 +148,9 @@ void examine(const endpoint& node, cluster_report& report) {
   const bool is_unavailable = fields["raft_health"] == resp::health_name(verdict::unavailable);
   for (const auto& text : fields.list("raft_problem"))
     report.add_problem(is_unavailable ? verdict::unavailable : verdict::degraded, text);
+  if (report.problems.empty() && fields["raft_health"] != resp::health_name(verdict::healthy))
+    report.add_problem(is_unavailable ? verdict::unavailable : verdict::degraded,
+                       "the node reports the health " + fields["raft_health"]);
   if (fields["shard_state"] == "starting") // its table is unknown, not empty
     report.add_problem(verdict::unavailable, "ask another node about the shards");
   else

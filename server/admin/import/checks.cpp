@@ -44,7 +44,7 @@ struct target_contents {
 
 /// The read comes first: it makes a lagging node catch up, and INFO shows only what the node has applied.
 target_contents inspect_target(admin_client& node) {
-  const bool has_functions = !node.call({"FUNCTION", "LIST"}).elements.empty();
+  const bool has_functions = !node.call({"FUNCTION", "LIST"}, net::max_data_reply_bytes).elements.empty();
   return {has_functions, !node.databases().empty()};
 }
 
@@ -140,6 +140,15 @@ void check_distinct_processes(const endpoint& source, const endpoint& target) {
   if (const auto id = process_of(source); !id.empty() && id == process_of(target))
     throw app::usage_error(fmt::format("{} and {} are the same server, so there is nothing to compare",
                                        source.address, target.address));
+}
+
+void check_distinct_files(const snapshot& source, const std::string& target) {
+  if (std::error_code ignored; !std::filesystem::equivalent(source.name, target, ignored))
+    return;
+  source.read(
+      "Checking", [](const key_record&) {}, [](const library_record&) {});
+  throw app::usage_error(
+      fmt::format("{} and {} are the same file, so there is nothing to compare", source.name, target));
 }
 
 void check_target(const endpoint& target, bool must_be_empty) {

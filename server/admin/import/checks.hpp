@@ -15,6 +15,8 @@ void check_source(const endpoint& source);
 void check_distinct(const endpoint& source, const endpoint& target);
 /// Refuses to compare a process with itself. Two nodes of one cluster can be compared.
 void check_distinct_processes(const endpoint& source, const endpoint& target);
+/// Refuses to compare a file with itself. Reports first if it is corrupt.
+void check_distinct_files(const snapshot& source, const std::string& target);
 
 /// Refuses a Sentinel, and a target with keys or functions if it `must_be_empty`.
 void check_target(const endpoint& target, bool must_be_empty);

@@ -124,8 +124,7 @@ class comparer {
     for (const auto& part : second_.parts)
       read_second(part);
     report_unmatched();
-    print_summary();
-    return differences_ == 0;
+    return print_verdict();
   }
 
  private:
@@ -136,6 +135,7 @@ class comparer {
           unmatched_keys_.insert_or_assign({record.database, record.key}, digest_of(record));
         },
         [this](const library_record& library) { libraries_.insert(library.code); });
+    is_one_shard_ = summary.is_from_cluster && first_.parts.size() == 1;
     report_unreadable(summary, part);
   }
   void read_second(const snapshot& part) {
@@ -170,6 +170,7 @@ class comparer {
     } else if (extra_ == extra_data::differs && digest.vanishes_at_ms > horizon_ms_) {
       report_key(name, "is only in " + second_.name);
     } else {
+      expiring_keys_ += extra_ == extra_data::differs ? 1U : 0U;
       on_unequal_(name);
     }
   }
@@ -182,6 +183,8 @@ class comparer {
     for (const auto& [name, digest] : unmatched_keys_)
       if (digest.vanishes_at_ms > horizon_ms_)
         report_key(name, "is only in " + first_.name);
+      else
+        ++expiring_keys_;
   }
 
   /// Empty if there is none.
@@ -208,13 +211,26 @@ class comparer {
     if (++differences_ <= max_differences_shown)
       app::print("{}: {}\n", subject, problem);
   }
-  void print_summary() const {
+  /// Returns whether the sides are known to be equal.
+  bool print_verdict() const {
     if (differences_ > max_differences_shown)
       app::print("and {} more\n", differences_ - max_differences_shown);
+    if (is_one_shard_)
+      app::print("{} has the keys of only one shard. Other shards were not compared.\n", first_.name);
+    if (expiring_keys_ > 0)
+      app::print("Not compared: {} that only one side has, expired or expiring within {} seconds.\n",
+                 app::pluralize(expiring_keys_, "key"), max_clock_skew_ms / 1000);
+    const bool lacks_evidence = matched_keys_ == 0 && expiring_keys_ > 0;
     if (differences_ > 0)
       app::print("Verification failed: {}.\n", app::pluralize(differences_, "difference"));
-    else
+    else if (lacks_evidence)
+      app::print("Verification failed: no key is on both sides.\n");
+    else if (matched_keys_ > 0)
       app::print("Verified: {} compared, no difference.\n", app::pluralize(matched_keys_, "key"));
+    else
+      app::print("{} has no key to compare.{}\n", first_.name,
+                 libraries_.empty() ? "" : " Its function libraries are on both sides.");
+    return differences_ == 0 && !lacks_evidence;
   }
 
   const dataset& first_;
@@ -226,7 +242,9 @@ class comparer {
   std::map<key_name, key_digest> unmatched_keys_; ///< of the first snapshot
   std::set<std::string> libraries_;               ///< the code of those in the first snapshot
   std::uint64_t matched_keys_ = 0;
+  std::uint64_t expiring_keys_ = 0; ///< only one side has them, which the expiry may explain
   std::uint64_t differences_ = 0;
+  bool is_one_shard_ = false;
 };
 
 } // namespace

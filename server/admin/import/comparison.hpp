@@ -14,8 +14,9 @@ enum class extra_data : unsigned char { differs, allowed };
 using key_visitor = std::function<void(const key_name&)>;
 
 /// Prints the differences and a summary to standard output, and returns whether there are none. A key that
-/// cannot be read counts as a difference. Each part of `second` must have all function libraries of `first`.
-/// Keeps the key names of `first` in memory.
+/// cannot be read counts as a difference. Also returns false if there are keys, but all may have expired.
+/// Each part of `second` must have all function libraries of `first`. Keeps the key names of `first` in
+/// memory.
 /// @param on_unequal  gets each key that differs, even if that is allowed
 bool compare_snapshots(
     const dataset& first, const dataset& second, extra_data extra,

@@ -112,8 +112,9 @@ class import_run {
     select_slots(file);
     if (check(file.parts.front(), nullptr).is_from_cluster && !options_.accepts_one_shard)
       throw app::usage_error(
-          fmt::format("{} was saved by one node of a Redis Cluster, and has only the keys of its slots. "
-                      "Import the file of each master with --add, or only this one with --one-shard",
+          fmt::format("{} was saved by one node of a Redis Cluster or a sharded Troupe, and has only the "
+                      "keys of its slots. "
+                      "Import the file of each shard with --add, or only this one with --one-shard",
                       file.name));
     load(file);
     return finish(run_optional("verify the copy", [&] { return verify(file); }));
@@ -458,6 +459,8 @@ bool run_compare(const compare_arguments& arguments) {
     return server ? take_dataset(*server, take_snapshot) : open_file(path, arguments.ignores_aof);
   };
   const auto expected = read(source, arguments.source.name);
+  if (!source && !target)
+    check_distinct_files(expected.parts.front(), arguments.target.name);
   return compare_snapshots(expected, read(target, arguments.target.name), extra_data::differs);
 }
 
@@ -465,7 +468,7 @@ void add_compare(CLI::App& app, int& status) {
   const auto sides = std::make_shared<compare_arguments>();
   auto* command = app::add_subcommand(
       app, "compare", "Compares the keys and functions of two RDB files or servers of any kind");
-  command->footer("Exit status: 0 if they are equal, 1 if not, 2 on error.");
+  command->footer("Exit status: 0 if they are equal, 1 if not or if that is unknown, 2 on error.");
   command->add_option("SOURCE", sides->source.name, "an RDB file, or HOST:PORT of a server")->required();
   command->add_option("TARGET", sides->target.name, "an RDB file, or HOST:PORT of a server")->required();
   command->add_flag("--ignore-aof", sides->ignores_aof, ignore_aof_help);

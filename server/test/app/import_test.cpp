@@ -260,7 +260,7 @@ TEST_CASE("import: a node that knows only a part of its Redis Cluster is not tak
   import_source part(true);
   part.run({"CONFIG SET cluster-require-full-coverage no", "CLUSTER ADDSLOTSRANGE 0 3999"});
   check_import(fixture.run(part.address), 2, "knows no shard with");
-  check_import(fixture.run(part.address, "--one-shard"), 0, "Verified");
+  check_import(fixture.run(part.address, "--one-shard"), 0, "has no key to compare");
 }
 
 TEST_CASE("import: an odd key or library is skipped with a warning, and the status says if data is lost") {
