@@ -12,9 +12,14 @@ troupe_library(troupe_crash_report
   PUBLIC troupe_protocol
   PRIVATE troupe_server_logging)
 
+# A separate target, because troupe-server-tools needs it too, but not jemalloc.
+troupe_library(troupe_passwords PRECOMPILE cli
+  SOURCES passwords.cpp
+  PUBLIC troupe_command_line)
+
 troupe_library(troupe_server_common PRECOMPILE cli
-  SOURCES option_advice.cpp passwords.cpp process.cpp reference_page.cpp tls.cpp
-  PUBLIC troupe_command_line troupe_crash_report troupe_network)
+  SOURCES option_advice.cpp process.cpp reference_page.cpp tls.cpp
+  PUBLIC troupe_command_line troupe_crash_report troupe_network troupe_passwords)
 if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
   target_link_libraries(troupe_server_common PUBLIC troupe_jemalloc)
 endif()

@@ -10,5 +10,5 @@ add_executable(troupe-server-tools
   background_load.cpp chaos_command.cpp failover_client.cpp live_command.cpp main.cpp)
 target_link_libraries(troupe-server-tools
   PRIVATE troupe_check_program troupe_sim_program troupe_trace_program troupe_live troupe_resp_client troupe_server_sim
-          troupe_options)
+          troupe_options troupe_passwords)
 troupe_precompile(troupe-server-tools caf)

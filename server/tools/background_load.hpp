@@ -27,6 +27,8 @@ class background_load {
 
   /// Returns a summary of the replies, or an empty string if there was no load.
   std::string stop();
+  /// Whether the servers have accepted any ballast. Call after `stop`.
+  bool has_written() const { return ballast_bytes_ > 0; }
 
  private:
   void send_ballast(const std::stop_token& stop);

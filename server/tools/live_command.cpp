@@ -2,7 +2,9 @@
 
 #include "server/tools/live_command.hpp"
 
+#include "app/output_file.hpp"
 #include "app/print.hpp"
+#include "server/common/passwords.hpp"
 #include "server/store/text/numbers.hpp"
 #include "server/tools/background_load.hpp"
 #include "server/tools/failover_client.hpp"
@@ -12,10 +14,7 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cerrno>
 #include <cstdlib>
-#include <cstring>
-#include <fstream>
 #include <future>
 #include <memory>
 #include <mutex>
@@ -36,6 +35,7 @@ constexpr long long max_list_bytes = 1'000;
 
 struct live_options {
   target_cluster servers;
+  std::string password_file;
   double seconds = 30;
   std::size_t fault_count = 0; ///< if not 0, it ends the test instead of `seconds`
   std::string during;          ///< likewise, if not empty
@@ -72,7 +72,7 @@ void check_password(const target_cluster& servers) {
   conn.ensure_connected();
   for (const auto* code : {"NOAUTH", "WRONGPASS"})
     if (conn.dial_error().find(code) != std::string::npos)
-      throw app::usage_error("--password: " + conn.dial_error());
+      throw app::usage_error(conn.dial_error());
 }
 
 /// Not an error, because the servers may still be starting.
@@ -129,6 +129,8 @@ class live_transactions {
   }
 
   std::size_t attempted() const { return attempted_; }
+  /// The acknowledged transactions with an append.
+  std::size_t committed() const { return committed_; }
 
  private:
   outcome execute_and_record(failover_client& conn, int process, std::vector<micro_op> ops) {
@@ -136,6 +138,8 @@ class live_transactions {
     auto call = history_.invoke(process, std::move(ops));
     const auto status = execute(conn, call.ops);
     history_.complete(call, status, conn.server());
+    if (status == outcome::ok && std::ranges::any_of(call.ops, &micro_op::is_append))
+      ++committed_;
     return status;
   }
 
@@ -175,6 +179,7 @@ class live_transactions {
   list_history& history_;
   std::atomic<int> last_element_{0};
   std::atomic<std::size_t> attempted_{0};
+  std::atomic<std::size_t> committed_{0};
 };
 
 /// Counts the outcomes of one kind of operation.
@@ -215,10 +220,16 @@ class live_test {
     app::print("{}", app::lines{load.stop()});
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
       throw app::usage_error("--heal: command failed");
-    const auto verdict = check_results();
-    if (verdict == check::check_passed && has_task_failed_)
+    const auto anomalies = check_results();
+    report(anomalies);
+    if (!anomalies.empty())
+      return check::check_failed;
+    if (has_task_failed_)
       throw app::usage_error("--during: command failed");
-    return verdict;
+    if (const auto gap = find_missing_evidence(load); !gap.empty())
+      throw app::usage_error(fmt::format("{}: verdict unknown", gap));
+    app::print("No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
+    return check::check_passed;
   }
 
  private:
@@ -247,6 +258,7 @@ class live_test {
         continue;
       if (std::system(options_.fault.c_str()) != 0)
         throw app::usage_error("--fault: command failed");
+      has_fault_after_write_ = appends_.ok + increments_.ok + transactions_.committed() > 0;
       if (++faults_ == options_.fault_count)
         return std::this_thread::sleep_for(interval); // the last fault lasts as long as the others
     }
@@ -332,7 +344,7 @@ class live_test {
     throw app::usage_error("final read timed out after 60 s: verdict unknown");
   }
 
-  check::exit_status check_results() {
+  std::vector<anomaly> check_results() {
     failover_client conn(options_.servers, 0);
     for (int slot = 0; slot < active_list_count; ++slot)
       for (int generation = 0; generation <= generations_[slot]; ++generation)
@@ -342,14 +354,34 @@ class live_test {
     std::optional<net::resp_reply> count;
     final_read(conn, [&](int) { return outcome_of(count = get(conn, counter_key())) == outcome::ok; });
     final_read(conn, [&](int process) { return transactions_.read_all(conn, process); });
-    if (!options_.history.empty() && !(std::ofstream(options_.history) << history_.text() << std::flush))
-      throw app::usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
+    app::write_file(options_.history, history_.text());
     auto anomalies = history_.check();
     const auto value = store::parse_integer(count->text).value_or(0);
     for (auto& anomaly : check_counter(increments_.ok, increments_.unknown, value))
       anomalies.push_back(std::move(anomaly));
-    report(anomalies);
-    return anomalies.empty() ? check::check_passed : check::check_failed;
+    return anomalies;
+  }
+
+  /// Returns why the absence of anomalies proves too little, or nothing if the run has tested all that the
+  /// verdict claims and the options ask for.
+  std::string_view find_missing_evidence(const background_load& load) const {
+    if (appends_.ok == 0)
+      return "no append was acknowledged";
+    if (increments_.ok == 0)
+      return "no increment was acknowledged";
+    if (transactions_.committed() == 0)
+      return "no transaction with a write was acknowledged";
+    if (reads_.ok == 0)
+      return "no read was completed during the writes";
+    if (options_.uses_scripts && scripts_ok_ == 0)
+      return "--scripts: no script was acknowledged";
+    if (options_.load.ballast_mb_per_s > 0 && !load.has_written())
+      return "--ballast: no ballast was acknowledged";
+    if (!options_.fault.empty() && faults_ == 0)
+      return "--fault: the run has ended before the first fault (see --every)";
+    if (!options_.fault.empty() && !has_fault_after_write_)
+      return "--fault: no write was acknowledged before the last fault";
+    return {};
   }
 
   void report(const std::vector<anomaly>& anomalies) const {
@@ -363,9 +395,6 @@ class live_test {
       app::print("{} of the acknowledged writes were scripts.\n", scripts_ok_.load());
     if (redirects_ > 0)
       app::print("The clients followed {}.\n", app::pluralize(redirects_, "redirect"));
-    if (anomalies.empty())
-      app::print(
-          "No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
     for (const auto& anomaly : anomalies) {
       app::print("\n{} ({})\n", anomaly.description, app::pluralize(anomaly.count, "time"));
       for (const auto& line : anomaly.example)
@@ -380,6 +409,7 @@ class live_test {
   std::array<std::atomic<int>, active_list_count> generations_;
   std::atomic<std::size_t> scripts_ok_{0};
   std::size_t faults_ = 0;
+  bool has_fault_after_write_ = false;
   bool has_task_failed_ = false;
   timestamp duration_{0};
   int final_process_ = 0;
@@ -391,6 +421,27 @@ class live_test {
   std::size_t redirects_ = 0;
   timestamp max_latency_{0};
 };
+
+/// Without the hidden `--password`, the password would be taken for an address, and be shown in the error.
+void add_password_options(CLI::App& command, std::string& password_file) {
+  command
+      .add_option("--password-file", password_file,
+                  "A file whose first line is the password for AUTH (default: the file in "
+                  "TROUPE_PASSWORD_FILE, or the password in TROUPE_PASSWORD)")
+      ->type_name("FILE");
+  const auto refuse = [](const std::string&) {
+    throw app::usage_error("every local user can see a password on the command line: set TROUPE_PASSWORD, or "
+                           "use --password-file");
+  };
+  command.add_option_function<std::string>("--password", refuse)->group("");
+}
+
+void check_address(const std::string& address) {
+  if (address.contains("://") || address.contains('@')) // It is not shown, because it may contain a password.
+    throw app::usage_error("expected HOST:PORT instead of a URL. A password belongs in TROUPE_PASSWORD");
+  if (!address.contains(':'))
+    throw app::usage_error(fmt::format("{}: missing port, expected HOST:PORT", address));
+}
 
 void add_load_options(CLI::App& command, load_options& load) {
   auto* ballast =
@@ -415,12 +466,12 @@ void add_live_command(CLI::App& app, check::exit_status& status) {
   auto options = std::make_shared<live_options>();
   command.footer("Works with any Redis-compatible server, and follows MOVED. Uses keys with the prefix "
                  "troupe-live: and the hash tags {0} to {7}.\nExit "
-                 "status: 0 if no anomaly was found, 1 if one was, 3 if the check could not be completed.");
+                 "status: 0 if no anomaly was found, 1 if one was, 3 if the check could not be completed, or "
+                 "has tested too little, as when no write was acknowledged.");
   command.add_option("ADDRESS", options->servers.addresses, "HOST:PORT of each node")->required();
   command.add_option("--sentinel", options->servers.sentinel_master,
                      "Treat the addresses as Sentinels and look up this master name");
-  command.add_option("--password", options->servers.password, "Password for AUTH")
-      ->envname("TROUPE_PASSWORD");
+  add_password_options(command, options->password_file);
   command
       .add_option("--wait", options->servers.wait_replicas,
                   "Count a write as acknowledged only if WAIT confirms this many replicas within a second")
@@ -451,11 +502,12 @@ void add_live_command(CLI::App& app, check::exit_status& status) {
                    "Send half of the appends and increments as Lua scripts");
   add_load_options(command, options->load);
   command.callback([options, &status] {
-    for (const auto& address : options->servers.addresses)
-      if (address.find(':') == address.npos)
-        throw app::usage_error(fmt::format("{}: missing port, expected HOST:PORT", address));
+    std::ranges::for_each(options->servers.addresses, check_address);
     if (options->fault_count > 0 && options->fault.empty())
       throw app::usage_error("--faults: the command of --fault is empty");
+    options->servers.password = common::find_password(options->password_file, "TROUPE_PASSWORD");
+    app::protect_inputs({options->password_file});
+    app::prepare_outputs({options->history});
     check_password(options->servers);
     warn_if_unreachable(options->servers);
     if (options->load.ballast_mb_per_s > 0)

@@ -457,17 +457,17 @@ TEST_CASE("cluster: a password reaches no file, and protects a node that restart
 
 TEST_CASE("cluster: troupe-server-tools live counts only the writes that WAIT confirms") {
   const three_node_cluster servers;
-  const auto run_live = [&](int replicas) {
+  const auto run_live = [&](int replicas, bool has_verdict) {
     const auto path = servers.nodes[0].data_dir() + ".report";
     const auto command = fmt::format("'{}' live {} --for 0.5 --wait {} > {}", TROUPE_SERVER_TOOLS,
                                      join_address(servers.nodes[0]), replicas, path);
-    CHECK(std::system(command.c_str()) == 0);
+    CHECK((std::system(command.c_str()) == 0) == has_verdict);
     std::ifstream report(path);
     return std::string{std::istreambuf_iterator<char>(report), {}};
   };
   const std::string none = ": 0 appends and 0 increments acknowledged";
-  CHECK(run_live(1).find(none) == std::string::npos);
-  CHECK(run_live(2).find(none) != std::string::npos); // WAIT reports a majority: one replica
+  CHECK(run_live(1, true).find(none) == std::string::npos);
+  CHECK(run_live(2, false).find(none) != std::string::npos); // WAIT reports a majority: one replica
 }
 
 } // namespace troupe::test::app_cluster_test
