@@ -1,4 +1,4 @@
-"""With the default settings, a pop that gets -TIMEOUT takes nothing, even if its node is restarted before it commits."""
+"""With the default settings, a pop that gets -TIMEOUT takes nothing, even if its node restarts before it commits."""
 import pytest
 
 from client import Refusal, command
