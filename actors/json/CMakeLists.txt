@@ -11,6 +11,7 @@ troupe_library(troupe_json INSTALL
     encode.cpp
     json_transport.cpp
     parser.cpp
+    reading.cpp
     decode.cpp
     simulator_codec.cpp
     size.cpp

@@ -1,10 +1,10 @@
 #include "actors/json/parser.hpp"
 
+#include "actors/json/reading.hpp"
 #include "protocol/utf8.hpp"
 
 #include <fmt/format.h>
 #include <optional>
-#include <rapidjson/error/en.h>
 
 namespace troupe::json {
 namespace {
@@ -20,14 +20,9 @@ class validating_handler {
 
   bool Null() { return document_.Null(); }
   bool Bool(bool value) { return document_.Bool(value); }
-  bool Int(int value) { return document_.Int(value); }
-  bool Uint(unsigned value) { return document_.Uint(value); }
   bool Int64(std::int64_t value) { return document_.Int64(value); }
   bool Uint64(std::uint64_t value) { return document_.Uint64(value); }
   bool Double(double value) { return document_.Double(value); }
-  bool RawNumber(const char* text, rapidjson::SizeType size, bool copy) {
-    return document_.RawNumber(text, size, copy);
-  }
   bool String(const char* text, rapidjson::SizeType size, bool copy) {
     return check_utf8(text, size) && document_.String(text, size, copy);
   }
@@ -82,7 +77,8 @@ std::variant<const json_value*, decode_error> codec::parser::parse(std::string_v
   rapidjson::InsituStringStream stream(text_.data());
   rapidjson::ParseResult result;
   auto generate = [&](json_document&) {
-    result = reader_.Parse<rapidjson::kParseInsituFlag | rapidjson::kParseIterativeFlag>(stream, handler);
+    result = parse_events<rapidjson::kParseInsituFlag | rapidjson::kParseIterativeFlag>(
+        reader_, stream, bytes.size(), handler);
     return !result.IsError();
   };
   document_.Populate(generate);
@@ -91,12 +87,8 @@ std::variant<const json_value*, decode_error> codec::parser::parse(std::string_v
                         fmt::format("{} at byte {}", to_string(*handler.error()), stream.Tell())};
   }
   if (result.IsError()) {
-    return decode_error{kind_of(result.Code()), fmt::format("at byte {}: {}", result.Offset(),
-                                                            rapidjson::GetParseError_En(result.Code()))};
-  }
-  if (stream.Tell() != bytes.size()) {
-    return decode_error{decode_error_kind::malformed,
-                        fmt::format("at byte {}: unexpected NUL", stream.Tell())};
+    return decode_error{kind_of(result.Code()),
+                        fmt::format("at byte {}: {}", result.Offset(), describe_error(result, bytes))};
   }
   return &document_;
 }

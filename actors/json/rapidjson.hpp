@@ -1,6 +1,7 @@
 #pragma once
 // RapidJSON's types, with an allocator that reports a lack of memory. Its own returns a null pointer, which
-// RapidJSON then writes through. So use these instead of its Document, Value, Reader and Writer.
+// RapidJSON then writes through. So use these instead of its Document, Value, Reader and Writer. Parse only
+// through reading.hpp.
 
 #include "protocol/allocation.hpp"
 

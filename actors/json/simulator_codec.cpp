@@ -1,13 +1,12 @@
 #include "actors/json/simulator_codec.hpp"
 
 #include "actors/json/keys.hpp"
-#include "actors/json/rapidjson.hpp"
+#include "actors/json/reading.hpp"
 #include "actors/json/writer.hpp"
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
-#include <rapidjson/error/en.h>
 
 namespace troupe::json {
 
@@ -124,16 +123,10 @@ std::optional<envelope> parse_envelope(std::string_view datagram, std::string& e
   sax_reader reader;
   envelope_handler handler;
   // Parse iteratively, so that deep nesting cannot overflow the stack.
-  constexpr unsigned flags =
-      rapidjson::kParseIterativeFlag | rapidjson::kParseInsituFlag | rapidjson::kParseNanAndInfFlag;
-  const auto result = reader.Parse<flags>(stream, handler);
+  constexpr unsigned flags = rapidjson::kParseIterativeFlag | rapidjson::kParseInsituFlag;
+  const auto result = parse_events<flags, non_finite::allowed>(reader, stream, copy.size(), handler);
   if (result.IsError()) {
-    error =
-        fmt::format("not JSON: {} (at byte {})", rapidjson::GetParseError_En(result.Code()), result.Offset());
-    return std::nullopt;
-  }
-  if (stream.Tell() != datagram.size()) { // a common mistake is to send the terminating NUL
-    error = fmt::format("not JSON: unexpected NUL (at byte {})", stream.Tell());
+    error = fmt::format("not JSON: {} (at byte {})", describe_error(result, datagram), result.Offset());
     return std::nullopt;
   }
   if (!handler.is_object) {

@@ -3,6 +3,8 @@
 #include "actors/json/rapidjson.hpp"
 #include "protocol/utf8.hpp"
 
+#include <cmath>
+
 namespace troupe::json {
 
 struct json_writer::impl {
@@ -60,7 +62,9 @@ void json_writer::number(std::uint64_t value) {
 void json_writer::signed_number(std::int64_t value) {
   impl_->write([=](auto& out) { out.Int64(value); });
 }
-void json_writer::real([[maybe_unused]] double value) {
+void json_writer::real(double value) {
+  if (!std::isfinite(value)) // JSON has no such number, and RapidJSON would write nothing
+    return null();
 #ifndef __clang_analyzer__ // it reports an impossible buffer underflow inside RapidJSON
   impl_->write([=](auto& out) { out.Double(value); });
 #endif

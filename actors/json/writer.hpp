@@ -31,6 +31,7 @@ class json_writer {
   void end_array();
   void number(std::uint64_t value);
   void signed_number(std::int64_t value);
+  /// Writes null for NaN and infinity.
   void real(double value);
   void boolean(bool value);
   void null();

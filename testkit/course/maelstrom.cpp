@@ -1,6 +1,6 @@
 #include "testkit/course/maelstrom.hpp"
 
-#include "actors/json/rapidjson.hpp"
+#include "actors/json/reading.hpp"
 #include "actors/json/writer.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/course/client_pool.hpp"
@@ -114,9 +114,7 @@ std::string write_message(replica_id from, replica_id to, Fill fill_body) {
 
 std::optional<json::envelope> parse(std::string_view line, std::size_t nodes, std::string& error) {
   json::json_document document;
-  // Parse iteratively, so that deep nesting cannot overflow the stack.
-  document.Parse<rapidjson::kParseIterativeFlag>(line.data(), line.size());
-  if (document.HasParseError() || !document.IsObject()) {
+  if (json::parse_document(document, line).IsError() || !document.IsObject()) {
     error = "not a JSON object (a node must log to standard error)";
     return std::nullopt;
   }

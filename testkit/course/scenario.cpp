@@ -35,7 +35,9 @@ duration seconds(double value) { return duration(std::llround(value * 1e9)); }
 std::size_t read_choice(const scenario_fields& fields, std::string_view name,
                         std::span<const std::string_view> names) {
   const auto& value = fields.at(name);
-  const auto found = std::find(names.begin(), names.end(), value.IsString() ? value.GetString() : "");
+  const auto found =
+      std::find(names.begin(), names.end(),
+                value.IsString() ? std::string_view(value.GetString(), value.GetStringLength()) : "");
   if (found == names.end())
     fields.reject(name, fmt::format("must be one of {}", fmt::join(names, ", ")));
   return static_cast<std::size_t>(found - names.begin());
@@ -220,7 +222,7 @@ scenario parse_scenario(std::string_view text, const std::string& name, const st
   if (root.has("fails_on") && !root.at("fails_on").IsString())
     root.reject("fails_on", "must be the name of a rule");
   if (root.has("fails_on"))
-    result.fails_on = root.at("fails_on").GetString();
+    result.fails_on.assign(root.at("fails_on").GetString(), root.at("fails_on").GetStringLength());
   read_misplaced_fraction(root, result);
   return result;
 }

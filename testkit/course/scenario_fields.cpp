@@ -1,11 +1,11 @@
 #include "testkit/course/scenario_fields.hpp"
 
+#include "actors/json/reading.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/course/scenario.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
-#include <rapidjson/error/en.h>
 #include <set>
 #include <vector>
 
@@ -29,12 +29,10 @@ std::string line_and_column(std::string_view text, std::size_t offset) {
 
 json::json_document parse_json(std::string_view text, const std::string& origin, const char* kind) {
   json::json_document document;
-  // Parse iteratively, so that deep nesting cannot overflow the stack.
-  document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
-  if (document.HasParseError())
+  if (const auto result = json::parse_document(document, text); result.IsError())
     throw scenario_error(fmt::format("{}:{}: a {} must be JSON: {}", origin,
-                                     line_and_column(text, document.GetErrorOffset()), kind,
-                                     rapidjson::GetParseError_En(document.GetParseError())));
+                                     line_and_column(text, result.Offset()), kind,
+                                     json::describe_error(result, text)));
   return document;
 }
 

@@ -1,6 +1,6 @@
 #include "testkit/diagnosis/message_body.hpp"
 
-#include "actors/json/rapidjson.hpp"
+#include "actors/json/reading.hpp"
 #include "protocol/quote.hpp"
 
 #include <algorithm>
@@ -23,12 +23,10 @@ constexpr std::size_t max_entries = 4096;
 constexpr int max_search_depth = 32;
 constexpr std::size_t max_field_bytes = 1024;
 
-/// Parses without recursion, so that deep nesting cannot overflow the stack. Python writes NaN and Infinity.
 bool parse_container(json::json_document& document, std::string_view text) {
-  constexpr unsigned flags = rapidjson::kParseIterativeFlag | rapidjson::kParseNanAndInfFlag;
   const auto first = text.find_first_not_of(" \t\r\n");
   return first != text.npos && (text[first] == '{' || text[first] == '[') &&
-         !document.Parse<flags>(text.data(), text.size()).HasParseError();
+         !json::parse_document(document, text, json::non_finite::allowed).IsError();
 }
 
 std::string_view view_of(const json_node& text) { return {text.GetString(), text.GetStringLength()}; }

@@ -50,8 +50,10 @@ pattern read_pattern(const course::scenario_fields& fields) {
   pattern result{read_text(fields, "type")};
   if (fields.has("where")) {
     const auto where = fields.child("where");
-    for (const auto& member : fields.at("where").GetObject())
-      result.where[member.name.GetString()] = read_text(where, member.name.GetString());
+    for (const auto& member : fields.at("where").GetObject()) {
+      const std::string name(member.name.GetString(), member.name.GetStringLength());
+      result.where[name] = read_text(where, name);
+    }
   }
   if (fields.has("term"))
     result.term = read_text(fields, "term");

@@ -1,7 +1,7 @@
 #pragma once
 // The stream from which RapidJSON parses a line of a trace in place. Private to this folder.
 
-#include "actors/json/rapidjson.hpp"
+#include "actors/json/reading.hpp"
 
 namespace troupe::trace {
 

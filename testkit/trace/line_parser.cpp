@@ -13,7 +13,6 @@
 #include <bit>
 #include <deque>
 #include <fmt/format.h>
-#include <rapidjson/error/en.h>
 #include <xxhash.h>
 
 #include <utility>
@@ -112,7 +111,7 @@ class line_scanner : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, line
   /// The results are valid until the next call. Throws read_error.
   const fields<Names>& scan(std::string_view line) {
     line_ = line;
-    copy_ = line;
+    copy_.assign(line).append(3, '\0'); // RapidJSON's check of UTF-8 reads a whole character before it stops
     stream_ = json_stream(copy_.data());
     top_.clear();
     decisions_.clear();
@@ -121,13 +120,14 @@ class line_scanner : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, line
     is_in_decisions_ = has_wrong_decision_ = false;
     using enum rapidjson::ParseFlag;
     const auto result = is_utf8(line) // that is much faster than RapidJSON's check, which finds the place
-                            ? reader_.Parse<kParseInsituFlag>(stream_, *this)
-                            : reader_.Parse<kParseInsituFlag | kParseValidateEncodingFlag>(stream_, *this);
+                            ? json::parse_events<kParseInsituFlag>(reader_, stream_, line.size(), *this)
+                            : json::parse_events<kParseInsituFlag | kParseValidateEncodingFlag>(
+                                  reader_, stream_, line.size(), *this);
     if (depth_ > max_nesting_depth)
       throw read_error("is nested too deeply");
     if (result.IsError())
-      throw read_error(fmt::format("is not JSON: {} (at byte {})", rapidjson::GetParseError_En(result.Code()),
-                                   result.Offset()));
+      throw read_error(
+          fmt::format("is not JSON: {} (at byte {})", json::describe_error(result, line), result.Offset()));
     if (line[line.find_first_not_of(" \t\r\n")] != '{')
       throw read_error("is not an object");
     return top_;
@@ -139,8 +139,6 @@ class line_scanner : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, line
   }
 
   bool Default() { return on_value({field::shape::other, {}, 0}); }
-  bool Int(int number) { return Int64(number); }
-  bool Uint(unsigned number) { return Uint64(number); }
   bool Int64(std::int64_t number) {
     return on_value({number < 0 ? field::shape::negative : field::shape::natural,
                      {},
@@ -206,7 +204,8 @@ class line_scanner : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, line
 /// Prints a member of a valid line without spaces, and with the recorder's escapes.
 std::string print_compactly(std::string_view line, const char* member) {
   json::json_document document;
-  document.Parse(line.data(), line.size());
+  if (json::parse_document(document, line).IsError())
+    throw read_error("is not JSON");
   json::string_buffer buffer;
   json::sax_writer<json::string_buffer> writer(buffer);
   document[member].Accept(writer);

@@ -20,14 +20,13 @@ class tree_builder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, tree
       : json_(json), copy_(json), stream_(copy_.data()), skips_payloads_(skips_payloads) {}
 
   value build() && {
-    const bool is_valid = json::sax_reader().Parse<rapidjson::kParseInsituFlag>(stream_, *this);
-    return is_valid ? std::move(root_) : value();
+    json::sax_reader reader;
+    const auto result = json::parse_events<rapidjson::kParseInsituFlag>(reader, stream_, json_.size(), *this);
+    return result.IsError() ? value() : std::move(root_);
   }
 
   bool Null() { return add_scalar("null"); }
   bool Bool(bool flag) { return add_scalar(flag ? "true" : "false"); }
-  bool Int(int number) { return add_integer(number); }
-  bool Uint(unsigned number) { return add_integer(number); }
   bool Int64(std::int64_t number) { return add_integer(number); }
   bool Uint64(std::uint64_t number) { return add_integer(number); }
   bool Double(double number) {

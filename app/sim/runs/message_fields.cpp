@@ -1,6 +1,6 @@
 #include "app/sim/runs/message_fields.hpp"
 
-#include "actors/json/rapidjson.hpp"
+#include "actors/json/reading.hpp"
 #include "actors/trace/recorder.hpp"
 #include "protocol/types.hpp"
 
@@ -25,11 +25,8 @@ constexpr std::array<std::string_view, 2> leader_names = {"leader", "leaderid"};
 /// How many objects may enclose the term, besides the message itself.
 constexpr int max_term_depth = 2;
 
-/// Parses without recursion, so that deep nesting cannot overflow the stack. Python writes NaN and Infinity.
 bool parse_object(json::json_document& document, std::string_view text) {
-  constexpr unsigned flags = rapidjson::kParseIterativeFlag | rapidjson::kParseNanAndInfFlag;
-  return !text.empty() && !document.Parse<flags>(text.data(), text.size()).HasParseError() &&
-         document.IsObject();
+  return !json::parse_document(document, text, json::non_finite::allowed).IsError() && document.IsObject();
 }
 
 std::string_view view_of(const json_node& text) { return {text.GetString(), text.GetStringLength()}; }

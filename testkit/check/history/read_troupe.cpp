@@ -1,11 +1,10 @@
-#include "actors/json/rapidjson.hpp"
+#include "actors/json/reading.hpp"
 #include "protocol/quote.hpp"
 #include "testkit/check/history/readers.hpp"
 
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
-#include <rapidjson/error/en.h>
 
 namespace troupe::history {
 
@@ -146,11 +145,9 @@ class json_parser {
   const json::json_value& parse(std::string_view line, std::size_t line_number) {
     document_.SetNull();
     pool_.Clear();
-    // Parse iteratively, so that deep nesting cannot overflow the stack.
-    document_.Parse<rapidjson::kParseIterativeFlag>(line.data(), line.size());
-    if (document_.HasParseError())
-      throw read_error(line_number, fmt::format("at byte {}: {}", document_.GetErrorOffset() + 1,
-                                                rapidjson::GetParseError_En(document_.GetParseError())));
+    if (const auto result = json::parse_document(document_, line); result.IsError())
+      throw read_error(line_number, fmt::format("at byte {}: {}", result.Offset() + 1,
+                                                json::describe_error(result, line)));
     return document_;
   }
 
