@@ -147,7 +147,7 @@ chaos::run_result run_trial(const trial& run, const std::string& path = {}) {
 
 chaos_failure make_failure(const trial& run, const chaos::run_result& result, const std::string& path) {
   const auto plan = schedule_of(run);
-  const auto& violation = result.violations.front();
+  const auto violation = printable(result.violations.front(), result.violations.front().size());
   auto report = fmt::format("{}\n", violation);
   for (const auto& fault : plan.faults)
     report += fmt::format("  {}\n", chaos::describe(fault));

@@ -212,8 +212,10 @@ std::vector<std::string> networked_cluster::verify() {
   return found;
 }
 
-/// Records the violation as an effect of the request, and returns it. A replay finds it long after that.
+/// Records the violation as an effect of the request, which a replay finds long after that. Returns it as one
+/// printable line, whatever it quotes of an exception, an invariant or a reply.
 std::string networked_cluster::trace_with_cause(std::string violation, const request_id& request) {
+  violation = printable(violation, violation.size());
   const auto found = request_records_.find(request.mid);
   const trace::context_scope cause(found == request_records_.end() ? trace::context{} : found->second);
   trace_violations({violation});

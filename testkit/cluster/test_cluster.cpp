@@ -5,6 +5,8 @@
 #include "testkit/cluster/course_cluster.hpp"
 #include "testkit/cluster/node_cluster.hpp"
 
+#include <algorithm>
+
 namespace troupe::testkit {
 
 namespace {
@@ -24,6 +26,29 @@ course_cluster& as_course(networked_cluster& cluster, std::string_view reason, c
   if (!replicas)
     throw_needs_course(reason, call);
   return *replicas;
+}
+
+/// Whether a replica is down, or a link between two is cut.
+bool has_outage(networked_cluster& cluster) {
+  return std::ranges::any_of(cluster.ids(), [&](replica_id from) {
+    return !cluster.running(from) || std::ranges::any_of(cluster.ids(), [&](replica_id to) {
+      return from != to && cluster.network().is_cut(from, to);
+    });
+  });
+}
+
+/// Whether requests wait for the first reply of all only because the test has given the cluster no time. A
+/// minority that has had time may rightly stay silent, and so may a cluster whose messages the test holds.
+bool has_had_no_time(networked_cluster& cluster) {
+  const auto& requests = cluster.requests();
+  if (std::ranges::any_of(requests, [](const auto& request) { return request.replied_at.has_value(); }) ||
+      std::ranges::all_of(requests, [](const auto& request) { return request.outcome.has_value(); }) ||
+      !cluster.network().held().empty())
+    return false;
+  const auto waited = cluster.now() - requests.front().sent_at;
+  const bool awaits_first_leader =
+      cluster.committed().empty() && waited < raft::options().election_timeout_max;
+  return waited <= duration::zero() || (awaits_first_leader && !has_outage(cluster));
 }
 
 } // namespace
@@ -187,7 +212,13 @@ std::string test_cluster::value(replica_id id, std::string_view key) const {
 std::uint64_t test_cluster::steps() const { return cluster_->steps(); }
 
 const std::vector<std::string>& test_cluster::violations() const { return cluster_->violations(); }
-std::vector<std::string> test_cluster::verify() { return cluster_->verify(); }
+std::vector<std::string> test_cluster::verify() {
+  auto found = cluster_->verify();
+  if (found.empty() && has_had_no_time(*cluster_))
+    found.emplace_back("there is something to verify: the cluster has had no time to answer any request; "
+                       "call run_until or run_for first");
+  return found;
+}
 std::string test_cluster::describe_run() const { return cluster_->describe_run(); }
 history::operations test_cluster::history() const { return cluster_->history(); }
 

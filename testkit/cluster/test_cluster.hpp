@@ -378,8 +378,8 @@ class test_cluster {
   /// Compares the replicas with each other and the replies with the committed log, checks that the writes of
   /// each node were executed once and in order, and that the state machine is deterministic and its snapshots
   /// are complete. After `restart`, it also checks that the programs agree until a version lets them differ.
-  /// Returns all violations since the start. Throws std::runtime_error if the trace file could
-  /// not be written.
+  /// Returns all violations since the start, each as one printable line. It is one too if the cluster has had
+  /// no time to answer any of its requests. Throws std::runtime_error if the trace file could not be written.
   std::vector<std::string> verify();
   /// Names the seed, and the trace file or the command that records one, for the message of a failed test.
   std::string describe_run() const;

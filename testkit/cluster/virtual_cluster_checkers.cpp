@@ -1,5 +1,6 @@
 // Passes the events of a virtual cluster to its invariant checkers.
 
+#include "protocol/quote.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
 #include <algorithm>
@@ -72,7 +73,8 @@ void virtual_cluster::check_message(const virtual_node& node, replica_id to, con
 }
 
 void virtual_cluster::add_violation(std::string violation) {
-  constexpr std::size_t max_violations = 100; // later ones are mostly consequences of the first
+  constexpr std::size_t max_violations = 100;         // later ones are mostly consequences of the first
+  violation = printable(violation, violation.size()); // it may quote an exception
   trace_violations({violation});
   if (violations_.size() < max_violations)
     violations_.push_back(std::move(violation));

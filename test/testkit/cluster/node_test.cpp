@@ -246,6 +246,7 @@ TEST_CASE_FIXTURE(nodes, "nodes: what presumes datagrams or remote clients names
   const auto first = elect();
   CHECK_THROWS_WITH(submit({"GET", "k"}, first_client, first, {.retry_after = 0s}), course);
   CHECK_THROWS_WITH(resend(submit({"GET", "k"}), first), course);
+  run_for(1s);
   CHECK_THROWS_WITH(deliver(first, "bytes", now()), course);
   CHECK_THROWS_WITH(network().hold(true), course);
   CHECK_THROWS_WITH(network().cut(first, first_client), course);
