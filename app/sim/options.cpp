@@ -192,8 +192,8 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   app.footer("Built-in scenarios: " + CLI::detail::join(course::builtin_scenario_names(), ", ") +
              "\nExample: troupe-sim --replica ./3700kvstore simple-1 crash-1"
              "\nFor chaos runs of servers, see troupe-server-tools."
-             "\nExit status: 0 if all runs passed, 1 if one did not, 2 if one was inconclusive or for bad "
-             "input, 130 if interrupted.");
+             "\nExit status: 0 if all runs passed, 1 if one failed or broke a rule of Raft, 2 if one was "
+             "inconclusive or for bad input, 130 if interrupted.");
   app.add_option("scenario", result.scenarios, "Scenario file, built-in name or `all` (the default)");
   auto* virtual_flag = app.add_flag("--virtual", on_virtual_time,
                                     "Run on virtual time: fast, and a seed replays a run (the default)");

@@ -344,11 +344,12 @@ TEST_CASE("an interrupted diagnosis prints what it has") {
   CHECK(contains(result.out, "Interrupted."));
 }
 
-TEST_CASE("a run that passes mentions a broken rule, and still passes") {
+TEST_CASE("a run that breaks a rule keeps its grade, but exits with 1") {
   const temp_directory dir;
   const auto result = simulate(dir, {"--replica", link_replica(dir, "variant.py", "ack-before-majority"),
                                      "advanced-3", "--seed", "1"});
-  CHECK(result.status == 0);
+  CHECK(result.status == 1);
+  CHECK(result.run()["passed"].GetBool());
   CHECK_MESSAGE(contains(result.out, "broken rules of Raft: ack-before-majority"), result.out);
 }
 

@@ -162,8 +162,10 @@ void add_untested(run_results& outcome, const options& opts, const process_sessi
 }
 
 exit_status status_of(const run_results& outcome) {
+/// A broken rule of Raft does not change a grade, but it does change the status.
   const auto& runs = outcome.results;
-  if (!std::ranges::all_of(runs, &course::verdict::passed, &run_result::verdict))
+  if (!std::ranges::all_of(runs, &course::verdict::passed, &run_result::verdict) ||
+      !list_violations(runs).empty())
     return some_failed;
   return outcome.untested.empty() &&
                  std::ranges::none_of(runs, &course::verdict::is_inconclusive, &run_result::verdict)
