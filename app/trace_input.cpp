@@ -72,6 +72,8 @@ void list_runs(const std::vector<run_files>& runs) {
 } // namespace
 
 void warn_if_incomplete(const trace::recording& file, std::FILE* warnings) {
+  if (!file.gap.empty())
+    warn(warnings, file.path, file.gap);
   if (!file.complete)
     warn(warnings, file.path,
          file.parse_error.empty()

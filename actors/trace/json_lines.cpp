@@ -2,6 +2,9 @@
 
 #include "actors/json/writer.hpp"
 #include "actors/trace/binary_records.hpp"
+#include "actors/trace/numbered_lines.hpp"
+
+#include <fmt/format.h>
 
 namespace troupe::trace {
 
@@ -93,6 +96,25 @@ void print(std::string_view records, std::string& lines) {
       print_message(unpacker(rest), lines);
     records.remove_prefix(head.bytes);
   }
+}
+
+void numbering_printer::print(std::string_view records, std::string& lines) {
+  constexpr std::string_view line_end = "}\n";
+  while (!records.empty()) {
+    const auto record = records.substr(0, peek_header(records).bytes);
+    records.remove_prefix(record.size());
+    trace::print(record, lines);
+    if (!lines.ends_with(line_end))
+      continue;
+    lines.resize(lines.size() - line_end.size());
+    lines.append(line_member).append(fmt::format_int(++last_line_).c_str()).append(line_end);
+  }
+}
+
+std::string format_file(const header& metadata, std::string_view records) {
+  auto text = format(metadata);
+  numbering_printer().print(records, text);
+  return text;
 }
 
 } // namespace troupe::trace

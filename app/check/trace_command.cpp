@@ -106,7 +106,7 @@ exit_status check_client_history(const trace::timeline& merged, const trace::cli
     return report_unknown("no client operations in the trace");
   if (clients.is_truncated)
     return report_unknown("the trace truncates long values, but appends need them in full");
-  // A damaged file can still prove a violation, so it is checked as far as it goes.
+  // A file that is only cut off can still prove a violation, so it is checked as far as it goes.
   if (trace::find_mid_run_start(merged) || !trace::missing_members(merged.files()).empty())
     return report_unknown(trace::find_gap(merged));
   if (clients.has_other_commands)
@@ -157,6 +157,12 @@ exit_status check_traces(const trace_options& options) {
       std::ranges::any_of(merged.files(), [](const auto& file) { return !file.parse_error.empty(); });
   if (trace::lacks_server_replay(merged))
     throw app::server_tools_error("a server's trace", "trace");
+  if (const auto loss = trace::find_lost_records(merged); !loss.empty()) {
+    if (report_violation(merged))
+      return check_failed;
+    app::print("unknown: {}\n", loss);
+    return check_unknown;
+  }
   return merged.has_actors() ? check_actors(merged, corrupt, options.time_limit_s)
                              : check_network(merged, options.time_limit_s);
 }

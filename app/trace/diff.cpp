@@ -1,5 +1,6 @@
 // troupe-trace diff: finds where two traces with the same seed diverge.
 
+#include "actors/trace/numbered_lines.hpp"
 #include "app/command_line.hpp"
 #include "app/output_file.hpp"
 #include "app/print.hpp"
@@ -41,6 +42,16 @@ std::string_view trimmed(std::string_view text) {
   return text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
 }
 
+/// The line without its number, which the traces of earlier releases lack, and without its closing brace.
+std::string_view fields_of(std::string_view line) {
+  line = trimmed(line);
+  if (!line.ends_with('}'))
+    return line;
+  line.remove_suffix(1);
+  const auto head = line.substr(0, line.find_last_not_of("0123456789") + 1);
+  return head.ends_with(trace::line_member) ? head.substr(0, head.size() - trace::line_member.size()) : line;
+}
+
 std::string format_line(std::string_view line, std::int64_t start_time) {
   try {
     const auto record = trace::read_line(line);
@@ -76,7 +87,7 @@ exit_status diff(const diff_options& options) {
   const auto header_a = header_of(lines_a, options.path_a);
   const auto header_b = header_of(lines_b, options.path_b);
   std::size_t i = 1; // skip the headers, whose commands may differ
-  while (i < lines_a.size() && i < lines_b.size() && trimmed(lines_a[i]) == trimmed(lines_b[i]))
+  while (i < lines_a.size() && i < lines_b.size() && fields_of(lines_a[i]) == fields_of(lines_b[i]))
     ++i;
   if (i == lines_a.size() && i == lines_b.size()) {
     if (i == 1)

@@ -174,7 +174,9 @@ TEST_CASE("trace: an injected violation is detected") {
   const auto at = text.find(line) + line.size() + 1;
   line.replace(line.find("\"replica\":\"" + replica), 15, "\"replica\":\"0042");
   line.replace(line.find("\"raft\":{"), 8, "\"raft\":{\"term\":1,");
-  text.insert(at, line + "\n");
+  line.replace(line.find("\"id\":"), 5, "\"id\":9000");
+  line.resize(std::min(line.rfind(",\"line\":"), line.size() - 1)); // a copy of its number would be damage
+  text.insert(at, line + "}\n");
   dir.write("injected.jsonl", text);
   const auto checked = run_process(dir, {TROUPE_CHECK, "trace", "injected.jsonl"});
   CHECK(checked.status == 1);

@@ -30,9 +30,9 @@ constexpr std::uint64_t max_date_ms = 200ULL * 366 * 86'400 * 1'000;
 constexpr std::array<std::string_view, 13> header_names{"event",   "format",   "program", "mode", "scenario",
                                                         "replica", "replicas", "members", "seed", "began",
                                                         "clock",   "date",     "command"};
-constexpr std::array<std::string_view, 21> record_names{
+constexpr std::array<std::string_view, 22> record_names{
     "event", "id",      "cause", "lamport", "replica", "at",        "arrival", "from", "to",  "sent", "begin",
-    "depth", "outcome", "type",  "content", "raft",    "decisions", "end",     "MID",  "key", "text"};
+    "depth", "outcome", "type",  "content", "raft",    "decisions", "end",     "MID",  "key", "text", "line"};
 constexpr std::array<std::string_view, 10> decision_names{"act",  "peer",     "because", "other",     "count",
                                                           "term", "own_term", "index",   "own_index", "time"};
 
@@ -226,6 +226,7 @@ class record_parser {
     if (record.event == "header")
       throw read_error("begins another trace: name each file by itself, instead of joining them");
     record.id = found.number("id");
+    record.line = static_cast<std::uint32_t>(found.number("line"));
     record.cause = found.number("cause");
     record.lamport = found.number("lamport");
     record.replica = intern(found.text("replica"));

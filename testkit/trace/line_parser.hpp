@@ -9,7 +9,7 @@ namespace troupe::trace {
 void parse_header(std::string_view line, recording& file);
 
 struct parsed_lines {
-  std::vector<trace_record> records; ///< without their `line`
+  std::vector<trace_record> records; ///< their `line` is 0 unless the file states it
   std::size_t blank_lines = 0;       ///< before the error
   std::string error;                 ///< what is wrong with the line after these records; empty at the end
 };

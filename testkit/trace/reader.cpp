@@ -47,6 +47,32 @@ class block_splitter {
   bool is_at_end_ = false;
 };
 
+/// Compares the number that a record states with that of the record before it. A file may begin with any.
+class line_checker {
+ public:
+  /// @param position  the number of the record's line in the file as it is now, without blank ones
+  void check(trace_record& record, std::size_t position, recording& file) {
+    if (record.line == 0) {
+      record.line = static_cast<std::uint32_t>(position);
+      return;
+    }
+    const auto previous = std::exchange(previous_, record.line);
+    if (std::exchange(file.has_line_numbers, true) && record.line != previous + 1 && file.gap.empty())
+      file.gap = describe_gap(previous, record.line);
+  }
+
+ private:
+  static std::string describe_gap(std::uint32_t previous, std::uint32_t next) {
+    if (next <= previous)
+      return fmt::format("the original line {} is repeated or out of order", next);
+    return next == previous + 2
+               ? fmt::format("the original line {} is missing", next - 1)
+               : fmt::format("the original lines {} to {} are missing", previous + 1, next - 1);
+  }
+
+  std::uint32_t previous_ = 0;
+};
+
 } // namespace
 
 const std::string& symbol::empty_string() {
@@ -74,6 +100,7 @@ void read_blocks(const byte_source& source, recording& file,
   block_splitter blocks(source);
   std::deque<std::future<parsed_lines>> pending;
   const auto max_pending = 2 * core_count();
+  line_checker numbers;
   std::size_t line = 1;
   std::size_t skipped = 0;
   while (!blocks.is_at_end() || !pending.empty()) {
@@ -88,7 +115,7 @@ void read_blocks(const byte_source& source, recording& file,
     pending.pop_front();
     skipped += blank_lines;
     for (auto& record : records)
-      record.line = static_cast<std::uint32_t>(++line);
+      numbers.check(record, ++line, file);
     if (!error.empty())
       file.parse_error = fmt::format("line {} {}: ignoring the rest of the file", line + skipped + 1, error);
     file.complete = error.empty() && (records.empty() ? file.complete : records.back().event == "end");

@@ -25,7 +25,7 @@ enum class event_kind { message, network, note };
 struct trace_record {
   event_kind kind = event_kind::note;
   std::uint32_t file = 0;
-  std::uint32_t line = 0;  ///< not counting blank ones; 0 if the timeline has derived the record
+  std::uint32_t line = 0;  ///< in the file as it was written; 0 if the timeline has derived the record
   std::uint32_t depth = 0; ///< message records: the mailbox depth
   std::uint64_t id = 0;
   std::uint64_t cause = 0; ///< 0 if unknown
@@ -92,7 +92,10 @@ struct recording {
   std::vector<trace_record> records;
   /// Location and cause of the error that stopped parsing; empty if there was none.
   std::string parse_error;
-  bool complete = false; ///< the file has an `end` record
+  /// Where lines are first missing, repeated or out of order between two records; empty if nowhere.
+  std::string gap;
+  bool has_line_numbers = false; ///< without them, `gap` is always empty
+  bool complete = false;         ///< the file has an `end` record
 
   /// The time of the last record, or `start_time`. A timeline takes the records of its files.
   std::int64_t end_time() const;
@@ -111,8 +114,8 @@ recording read(std::string_view text, std::string path = {});
 using byte_source = std::function<std::size_t(std::span<char> buffer)>;
 
 /// Parses the lines after the header on all cores, and passes their records on in order, a block at a time.
-/// Stops at the first corrupt line, or when `consume` returns false. Sets the file's `parse_error` and
-/// `complete`, but not its `records`.
+/// Stops at the first corrupt line, or when `consume` returns false. Sets all that the file's header
+/// does not, except for its `records`.
 void read_blocks(const byte_source& source, recording& file,
                  const std::function<bool(std::vector<trace_record>&)>& consume);
 /// The same, but adds the records to the file's.

@@ -1,6 +1,7 @@
 #include "app/sim/commands/chaos_session.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "actors/trace/numbered_lines.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/sim/options.hpp"
@@ -212,7 +213,7 @@ class chaos_session {
       });
     trace_failed_ = !write_errors_.empty();
     try_write(write_errors_, [&] {
-      write_html_report(format(header) + trace::print(buffer.records()),
+      write_html_report(trace::format_file(header, buffer.records()),
                         options_.trace.empty() ? header.scenario : options_.trace, options_.html);
       app::print("wrote {}\n", options_.html);
     });

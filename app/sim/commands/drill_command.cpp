@@ -1,5 +1,6 @@
 #include "app/sim/commands/drill_command.hpp"
 
+#include "actors/trace/numbered_lines.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/sim/commands/runner.hpp"
@@ -108,7 +109,7 @@ std::string trace_drill(const testkit::drills::parsed_drill& parsed, const std::
                              .replica = "",
                              .replicas = parsed.setup.replicas,
                              .start_time = actors::virtual_epoch};
-  return format(header) + trace::print(buffer.records());
+  return trace::format_file(header, buffer.records());
 }
 
 void add_drill_command(CLI::App& app, int& status) {

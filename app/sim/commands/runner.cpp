@@ -1,6 +1,7 @@
 #include "app/sim/commands/runner.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "actors/trace/numbered_lines.hpp"
 #include "app/print.hpp"
 #include "app/sim/commands/process_session.hpp"
 #include "app/sim/reports/chaos_report.hpp"
@@ -103,7 +104,7 @@ class actor_session {
       file_->write(buffer_.records());
       flush_or_throw(*file_);
     }
-    write_html_report(format(header_) + trace::print(buffer_.records()),
+    write_html_report(trace::format_file(header_, buffer_.records()),
                       options_.trace.empty() ? header_.scenario : options_.trace, options_.html);
   }
 
@@ -161,8 +162,8 @@ void add_untested(run_results& outcome, const options& opts, const process_sessi
     outcome.untested.emplace_back(no_fault_injected);
 }
 
-exit_status status_of(const run_results& outcome) {
 /// A broken rule of Raft does not change a grade, but it does change the status.
+exit_status status_of(const run_results& outcome) {
   const auto& runs = outcome.results;
   if (!std::ranges::all_of(runs, &course::verdict::passed, &run_result::verdict) ||
       !list_violations(runs).empty())

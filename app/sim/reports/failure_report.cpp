@@ -1,5 +1,6 @@
 #include "app/sim/reports/failure_report.hpp"
 
+#include "actors/trace/numbered_lines.hpp"
 #include "actors/trace/real_clock.hpp"
 #include "app/replication_argument.hpp"
 #include "app/sim/reports/output_files.hpp"
@@ -95,7 +96,7 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
     result.notes.findings[i].event = ids[i];
   for (const auto title : titles)
     result.last_events.push_back(ids[title]);
-  result.text = format(header) + trace::print(buffer.records());
+  result.text = trace::format_file(header, buffer.records());
   return result;
 }
 

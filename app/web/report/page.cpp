@@ -111,6 +111,13 @@ verdict check_run(const trace::timeline& timeline, const trace::request_list& re
   if (violation && violation->events.back()->event == "violation" && (is_foreign || has_bodies))
     return recorded_verdict(timeline, *violation->events.back());
   verdict outcome;
+  if (const auto loss = trace::find_lost_records(timeline); !loss.empty()) {
+    if (violation)
+      return recorded_verdict(timeline, *violation->events.back());
+    outcome.state = "unknown";
+    outcome.summary = "not checked: " + loss;
+    return outcome;
+  }
   if (is_foreign && !has_bodies) {
     outcome.state = "unknown";
     outcome.summary = "not checked: the replicas recorded nothing";

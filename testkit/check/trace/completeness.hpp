@@ -11,6 +11,10 @@ namespace troupe::trace {
 std::string find_missing_success(const history::operations& operations);
 std::string find_missing_success(const client_history& clients);
 
+/// Says where a file has lost or repeated records after its first one; empty if none has. What is left then
+/// proves nothing, not even a violation.
+std::string find_lost_records(const timeline& timeline);
+
 /// Says which file is damaged or cut off; empty if none is. The file of a single process may lack its end
 /// record, because processes get killed.
 std::string find_damage(const recording& file);

@@ -2,6 +2,7 @@
 
 #include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
+#include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/narration.hpp"
 
 #include <algorithm>
@@ -157,6 +158,8 @@ std::vector<fact> explain_failure(const timeline& timeline) {
   const auto& records = timeline.records();
   const auto violation = std::ranges::find(records, "violation", &trace_record::event);
   if (violation == records.end() || std::ranges::none_of(records, has_body))
+    return {};
+  if (!find_lost_records(timeline).empty()) // the facts would take a lost message for one that was never sent
     return {};
   const observed_run run(timeline);
   const auto kind = violation->text.view().substr(0, violation->text.view().find(':'));

@@ -1,5 +1,7 @@
 #include "testkit/check/trace/invariant_checker.hpp"
 
+#include "testkit/check/trace/completeness.hpp"
+
 #include <algorithm>
 #include <fmt/format.h>
 #include <map>
@@ -56,10 +58,11 @@ class entry_parser {
 class invariant_checker {
  public:
   std::optional<violation> run(const timeline& timeline) {
+    const bool is_intact = find_lost_records(timeline).empty();
     for (const auto& record : timeline.records()) {
       if (record.event == "violation")
         on_violation(record, timeline.cause_of(record));
-      else
+      else if (is_intact)
         on_record(record);
       if (violation_)
         return std::move(violation_);

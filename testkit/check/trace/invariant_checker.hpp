@@ -22,6 +22,8 @@ struct violation {
 /// - terms and commit indexes are monotonic, and a replica votes once per term
 /// - entries are applied once and in order
 /// - leases do not overlap
+///
+/// If `find_lost_records` finds any, only what the run has recorded counts.
 std::optional<violation> find_violation(const timeline& timeline);
 
 } // namespace troupe::trace
