@@ -14,6 +14,15 @@ inline bool file_exists(file_system& files, std::string_view name) {
   return std::find(names.begin(), names.end(), name) != names.end();
 }
 
+/// Reads a whole file that holds only a few fields. The largest is the server's table of users.
+/// @throws log_damaged without reading it if it exceeds 32 MiB, disk_error if it cannot be read
+inline std::string read_small_file(file_system& files, const std::string& name) {
+  constexpr std::size_t max_bytes = 32 << 20;
+  if (!files.open(name)->read(max_bytes, 1).empty())
+    throw log_damaged(files.path_of(name) + ": is damaged: it exceeds 32 MiB");
+  return files.read(name);
+}
+
 /// Replaces the file atomically and durably.
 /// @throws disk_error
 inline void replace_file(file_system& files, const std::string& name, std::string_view bytes) {
@@ -41,7 +50,7 @@ std::optional<Metadata> read_metadata(file_system& files) {
   const std::string name(Metadata::type_name);
   if (!file_exists(files, name))
     return std::nullopt;
-  const auto bytes = files.read(name);
+  const auto bytes = read_small_file(files, name);
   encoding::reader input(bytes);
   const auto crc = input.raw<std::uint32_t>();
   if (bytes.size() > sizeof crc && checksum(std::string_view(bytes).substr(sizeof crc)) == crc) {

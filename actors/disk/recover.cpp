@@ -193,12 +193,21 @@ class segment_reader {
   }
 
  private:
-  void read_segment(std::uint64_t number, bool is_last, log_replayer& log) {
-    const auto name = segment_name(number);
-    const auto contents = files_.read(name);
-    const auto header = read_header(contents, number, self_);
+  /// Refuses a file that is no segment, or is far too long, before it is read as a whole.
+  parsed_header check_header(const std::string& name, std::uint64_t number) const {
+    const auto source = files_.open(name);
+    auto header = read_header(source->read(0, segment_header_bytes), number, self_);
     if (!header.error.empty())
       throw_damaged(files_, name, 0, header.error);
+    if (!source->read(header.reserved_bytes + default_segment_bytes, 1).empty())
+      throw_damaged(files_, name, header.reserved_bytes, "the file far exceeds the size in its header");
+    return header;
+  }
+
+  void read_segment(std::uint64_t number, bool is_last, log_replayer& log) {
+    const auto name = segment_name(number);
+    const auto header = check_header(name, number);
+    const auto contents = files_.read(name);
     if (is_last && header.is_sealed)
       throw_missing(files_, segment_name(number + 1), "although the previous segment refers to it");
     if (is_last && contents.size() < header.reserved_bytes)
@@ -359,7 +368,7 @@ std::string format_identity(const log_identity& identity) {
 }
 
 log_identity read_identity(file_system& files) {
-  const auto text = files.read(identity_name);
+  const auto text = read_small_file(files, identity_name);
   const auto checked = strip_checksum(text);
   std::istringstream tokens(checked.value_or(text));
   std::string magic, replica, self, cluster;

@@ -61,11 +61,12 @@ void log_history::scan(const std::vector<std::string>& names) {
 std::string log_history::read_segment(std::uint64_t number) {
   constexpr std::size_t chunk_bytes = 1 << 20;
   std::string bytes;
-  if (const auto& source = segments_.at(number))
-    for (std::size_t offset = 0; bytes.size() == offset; offset += chunk_bytes)
+  const auto& source = segments_.at(number);
+  const auto header = read_header(source ? source->read(0, segment_header_bytes) : "", number, no_replica);
+  if (header.error.empty()) // a segment never grows, so no record lies beyond its reserved size
+    for (std::size_t offset = 0; bytes.size() == offset && offset < header.reserved_bytes;
+         offset += chunk_bytes)
       bytes += source->read(offset, chunk_bytes);
-  if (!read_header(bytes, number, no_replica).error.empty())
-    bytes.clear();
   return bytes;
 }
 

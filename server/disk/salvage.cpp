@@ -18,6 +18,15 @@ raft::snapshot_ptr newest_intact_snapshot(file_system& files) {
   return nullptr;
 }
 
+/// A segment never grows, so no record lies beyond the size in its header, if that is intact.
+std::string read_reserved_part(file_system& files, const std::string& name, std::uint64_t number) {
+  const auto source = files.open(name);
+  const auto header = read_header(source->read(0, segment_header_bytes), number, no_replica);
+  return header.error.empty() && !source->read(header.reserved_bytes, 1).empty()
+             ? source->read(0, header.reserved_bytes)
+             : files.read(name);
+}
+
 /// Rebuilds a prefix of the log from a sequence of records that has gaps.
 class log_prefix {
  public:
@@ -86,8 +95,8 @@ class log_prefix {
 raft::stored_state salvage(file_system& files) {
   log_prefix prefix(newest_intact_snapshot(files));
   for (const auto& name : files.list())
-    if (segment_number(name))
-      prefix.add_segment(files.read(name));
+    if (const auto number = segment_number(name))
+      prefix.add_segment(read_reserved_part(files, name, *number));
   auto state = prefix.finish();
   if (!state.snapshot && state.entries.empty())
     throw disk_error(
