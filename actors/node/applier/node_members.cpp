@@ -100,6 +100,8 @@ admin_result node_members::on_removal(const remove_member& removal) {
   const auto id = removed->id;
   begin_leaving(*removed);
   erase(*removed);
+  if (members_.size() > 1) // lists that still name the removed member must not wait for it
+    is_newly_restored_ = {false};
   return member_removed{id};
 }
 

@@ -45,7 +45,10 @@ class node_members : public cluster::member_list<node_member> {
   const node_member* find_joiner(cluster::directory_id directory, const cluster::listed_member& sender) const;
   /// Why no node of this name can join; empty if one can.
   std::string_view join_problem(std::string_view name) const;
-  /// Whether the cluster was restored, and has not had a second voter since.
+  /// Whether any member has ever been removed or replaced.
+  bool has_lost_member() const { return last_id_.value >= members_.size(); }
+  /// Whether the cluster was restored, and has neither had a second voter since, nor become a pair by a
+  /// removal.
   bool is_newly_restored() const { return is_newly_restored_.value; }
   void mark_restored() { is_newly_restored_ = {true}; }
 

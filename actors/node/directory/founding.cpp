@@ -152,6 +152,13 @@ void founding::store_step() {
   check_address();
 }
 
+/// The file's own version rises at a start, but a founder from before version 4 keeps the version 0.
+restore_kind founding::restore() const {
+  if (!file_.is_restored.value)
+    return restore_kind::none;
+  return outcome().founders.at(0).version == 0 ? restore_kind::unrecorded : restore_kind::recorded;
+}
+
 disk::log_identity founding::log_identity() const {
   disk::log_identity identity{outcome().self, {}, outcome().cluster_name};
   for (const auto& founder : outcome().founders)

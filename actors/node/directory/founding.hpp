@@ -44,6 +44,9 @@ struct node_file {
   bool is_restore_unfinished() const { return is_restored.value && !has_log; }
 };
 
+/// Whether `restore` has written a directory, and whether its table of members is known to record that.
+enum class restore_kind : unsigned char { none, recorded, unrecorded };
+
 /// @throws disk::disk_error unless this version can read the directory that has the file, and that is
 /// complete
 void check_version(disk::file_system& files, const node_file& file);
@@ -85,6 +88,7 @@ class founding {
 
   const cluster::bootstrap_outcome& outcome() const { return *file_.bootstrap.outcome; }
   bool has_joined() const { return !file_.joined_at.value.empty(); }
+  restore_kind restore() const;
   disk::log_identity log_identity() const;
   const reply_checkpoint& last_stop() const { return file_.last_stop.value; }
   /// @throws disk::disk_error
