@@ -19,6 +19,8 @@ supervisor::supervisor(caf::actor_config& config, handles_ptr<node_handles> hand
       node_(std::move(node)), directory_(directory), application_(application),
       max_call_time_(max_call_time) {
   log_.voters = node_.members.configuration().voters;
+  node_.restore = directory.restore();
+  clock_.choose_witnesses(node_, {});
 }
 
 supervisor::behavior_type supervisor::make_behavior() {
@@ -214,6 +216,7 @@ void supervisor::on_log_progress(const log_progress& progress) {
 
 /// Raft gets the clock first, so the writes that the router then releases have the settled time.
 void supervisor::publish_conditions() {
+  clock_.choose_witnesses(node_, now());
   node_conditions conditions{.commit = log_.commit,
                              .last_timestamp = log_.last_timestamp,
                              .is_time_settled =

@@ -1,5 +1,7 @@
 #include "actors/node/supervisor/log_clock.hpp"
 
+#include "actors/node/supervisor/node_view.hpp"
+
 #include <fmt/format.h>
 
 #include <utility>
@@ -9,7 +11,17 @@ namespace troupe::actors {
 using cluster::cluster_clock;
 
 cluster_clock::context log_clock::read(instant now) const {
-  return {host_.boot_clock ? host_.boot_clock() : now, host_.wall_clock(), offset_, voters_};
+  return {host_.boot_clock ? host_.boot_clock() : now, host_.wall_clock(), offset_,
+          witnesses_.empty() ? voters_ : witnesses_};
+}
+
+void log_clock::choose_witnesses(const node_view& node, instant now) {
+  const bool is_restored_voter = voters_.size() == 1 && node.restore != restore_kind::none;
+  witnesses_ = is_restored_voter ? node.members.member_ids() : std::vector<replica_id>();
+  if (std::exchange(awaits_witnesses_, is_restored_voter && node.holds_writes()) && !awaits_witnesses_) {
+    clock_.become_leader(now); // the new members get the usual time to answer
+    next_poll_ = now;
+  }
 }
 
 std::optional<cluster::clock_request> log_clock::poll(wall_time last_timestamp, instant now) {
@@ -47,7 +59,7 @@ void log_clock::on_leader(replica_id leader, instant now) {
 }
 
 void log_clock::adjust(instant now) {
-  if (leader_ != host_.self)
+  if (leader_ != host_.self || awaits_witnesses_)
     return;
   const auto [downtime, offset] = clock_.adjust(read(now));
   offset_ = offset.value_or(offset_);
@@ -64,7 +76,7 @@ void log_clock::update_lag(instant now) {
 }
 
 bool log_clock::prepare_to_stamp(instant now) {
-  if (clock_.is_synchronized())
+  if (clock_.is_synchronized() || awaits_witnesses_)
     return true;
   adjust(now);
   if (!clock_.is_synchronized() && leader_ == host_.self && clock_.is_ready(read(now))) {

@@ -7,12 +7,19 @@
 
 namespace troupe::actors {
 
+struct node_view;
+
 /// Each `now` is the time on the actors' clock.
 class log_clock {
  public:
   /// Both arguments must outlive this object.
   log_clock(const host& services, const std::vector<replica_id>& voters)
       : host_(services), voters_(voters), clock_(services.self, services.clock_lag) {}
+
+  /// Decides whose wall clocks count. Usually those are the voters', but the only voter of a restored cluster
+  /// has its learners confirm its date, and waits for those for which its writes wait. Call after each
+  /// change.
+  void choose_witnesses(const node_view& node, instant now);
 
   /// Returns a request for all peers, if one is due. Call several times per second.
   std::optional<cluster::clock_request> poll(wall_time last_timestamp, instant now);
@@ -22,7 +29,8 @@ class log_clock {
   void on_leader(replica_id leader, instant now);
 
   /// Whether a write may get a timestamp. After a restart of all members, the leader first tries to add the
-  /// downtime. Once this has returned true, the time does not jump any more.
+  /// downtime. Once this has returned true, the time does not jump any more, except while a restored cluster
+  /// holds its writes. Its reads then go on at the time of the restored state.
   bool prepare_to_stamp(instant now);
   /// Returns the argument of `set_log_clock`, if it has changed.
   std::optional<std::chrono::microseconds> take_origin(instant now);
@@ -36,6 +44,8 @@ class log_clock {
 
   const host& host_;
   const std::vector<replica_id>& voters_;
+  std::vector<replica_id> witnesses_; ///< empty if they are the voters
+  bool awaits_witnesses_ = false;
   cluster::cluster_clock clock_;
   replica_id leader_ = no_replica;
   instant next_poll_;

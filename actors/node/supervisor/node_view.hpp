@@ -19,6 +19,7 @@ struct node_view {
   snapshot_outcome last_snapshot = {};
   log_index stored_snapshot = {}; ///< it has durably replaced the log up to here
   replies_changed replies = {};
+  restore_kind restore = restore_kind::none;
 
   bool leads() const { return raft.leader == self; }
   /// Whether the applier has applied the entry of this start, and so all earlier ones.
@@ -26,12 +27,22 @@ struct node_view {
     const auto* const own = members.find_any(self);
     return own && own->session == session;
   }
+  /// Like that of `members`, but also right before the applier has loaded the table, and for a table that
+  /// does not record restores. If only the restored node remains of three or more there, it has shrunk.
+  bool is_newly_restored() const {
+    const auto last_id = members.last_id().value;
+    const bool may_be_forming =
+        members.configuration().voters.size() == 1 && (members.members().size() > 1 || last_id < 2);
+    return members.is_newly_restored() || (restore != restore_kind::none && last_id == 0) ||
+           (restore == restore_kind::unrecorded && may_be_forming);
+  }
   /// Whether a write would be on the restored node's disk alone, although this node's list calls for more. Of
-  /// two members, only one ever votes.
+  /// two members, only one ever votes. Once a pair has lost a member, a list may name that one.
   bool holds_writes() const {
     const auto is_missing = [this](const endpoint& listed) { return members.find(listed.name) == nullptr; };
-    return members.is_newly_restored() &&
-           (identity.listed.size() > 2 || std::ranges::any_of(identity.listed, is_missing));
+    return is_newly_restored() &&
+           (identity.listed.size() > 2 ||
+            (!members.has_lost_member() && std::ranges::any_of(identity.listed, is_missing)));
   }
   std::string name_of(replica_id id) const {
     return id == self ? identity.name : connections.name_of(id, members);

@@ -308,6 +308,35 @@ TEST_CASE(
   CHECK(cluster.internals().committed().back()->time <= cluster.true_wall_time());
 }
 
+TEST_CASE("node operations: a restored cluster takes no date from one clock") {
+  for (const std::size_t size : {2, 3})
+    for (const auto skew : {0h, 24h}) {
+      CAPTURE(size);
+      CAPTURE(skew.count());
+      testkit::test_cluster cluster({.replicas = size,
+                                     .restored = std::make_shared<loaded_state>(
+                                         loaded_state{actors::make_key_value_store(), 1, 1, {1}})});
+      const auto check_date = [&] {
+        CHECK(cluster.put("k", "v"));
+        const auto lag_ms = cluster.true_wall_time().ms - cluster.internals().committed().back()->time.ms;
+        CHECK(lag_ms >= -10);
+        CHECK((lag_ms < 1'000) == (size == 3 || skew == 0h)); // two clocks that differ give no date
+      };
+      cluster.set_clock_skew({0}, skew);
+      cluster.isolate({replica_id{0}});
+      cluster.run_for(5s);
+      CHECK(cluster.with_state({0}, [](const auto&, auto) {}).outcome == outcome::ok);
+      cluster.heal();
+      cluster.run_for(5s);
+      check_date();
+      for (const auto id : cluster.ids())
+        cluster.crash(id);
+      cluster.run_for(1min);
+      cluster.start_all();
+      check_date();
+    }
+}
+
 TEST_CASE("node operations: a snapshot and a backup whose view is abandoned begin again") {
   struct fickle final : state_machine {
     struct view final : snapshot_writer {
