@@ -1,6 +1,7 @@
 // No output of a tool replaces an input, or is more readable than its source.
 
 #include "test/app/sim_support.hpp"
+#include "test/support/skip.hpp"
 
 #include <doctest/doctest.h>
 
@@ -45,6 +46,23 @@ TEST_CASE_FIXTURE(workspace, "no output replaces the replica, the protocol file 
     CHECK((file_contents(*this / "mine.py") == replica));
     CHECK(file_contents(*this / "p.json") == "{}");
     CHECK(file_contents(*this / "saves.txt") == drill + "save saves.txt\n");
+  }
+}
+
+TEST_CASE_FIXTURE(workspace, "a command fails if its output reports an error only when it is closed") {
+  if (run("strace -o /dev/null true").status != 0)
+    return skip_test("strace cannot trace a program");
+  REQUIRE(run("troupe-sim simple-1 --seed 1 --trace run.jsonl").status == 0);
+  for (const std::string command :
+       {"troupe-sim simple-1 --seed 1 --trace out", "troupe-sim simple-1 --seed 1 --json out",
+        "troupe-trace html run.jsonl -o out", "troupe-trace show run.jsonl > out"}) {
+    CAPTURE(command);
+    write("out", "");
+    const auto result = run("ASAN_OPTIONS=detect_leaks=0 strace -fqo /dev/null -P \"$(pwd -P)/out\" "
+                            "--trace=close --inject=close:error=EIO " +
+                            command);
+    CHECK(result.status == 2);
+    CHECK_MESSAGE(contains(result.err, "Input/output error"), result.err);
   }
 }
 

@@ -70,8 +70,7 @@ std::string write_failure_trace(const trace::ring_sink& buffer, const trace::hea
 }
 
 void flush_or_throw(trace::file_sink& file) {
-  file.flush();
-  if (const auto error = file.error(); !error.empty())
+  if (const auto error = file.close(); !error.empty())
     throw app::usage_error(error);
 }
 
