@@ -139,8 +139,9 @@ class node {
   explicit node(node_options options);
   /// Gives pending requests up to a second, and then hands over the leadership within another. Answers the
   /// remaining writes with `unknown`, and waits for the current call of the state machine and for all
-  /// callbacks. What those last callbacks submit is dropped. If `on_log` blocks for longer than
-  /// `max_call_time`, it is left behind.
+  /// callbacks. What those last callbacks submit is answered with `no_effect`. So that endless retries end,
+  /// what they submit after a second of that is dropped. If `on_log` blocks for longer than `max_call_time`,
+  /// it is left behind.
   ///
   /// Outside of a callback, do not hold a mutex here that a callback takes, or both wait for ever. Move the
   /// node out of its pointer under that mutex, and destroy it after unlocking.
@@ -216,7 +217,7 @@ class node {
   node_status status() const;
 
   /// Returns a function that submits like `submit`, and that may outlive the node. It then refuses all
-  /// commands.
+  /// commands, on the caller's thread, and ends a chain of callbacks as the destructor does.
   std::function<void(command, std::function<void(reply)>)> submitter() const;
 
  private:
@@ -230,7 +231,7 @@ class node {
 ///
 /// It loads the snapshot and executes the whole log. The result can therefore include writes that were never
 /// acknowledged. It lacks acknowledged ones that this node had not got. If the replies differ from the
-/// acknowledged ones, it loads all the same, and sets `problem`.
+/// acknowledged ones, it loads all the same, and sets `problem`, for which `restore` refuses it.
 /// @throws std::runtime_error if the directory is in use, damaged, or not that of this application, and
 ///   whatever the state machine throws
 loaded_state load_directory(const std::filesystem::path& data, std::string_view application,
@@ -251,8 +252,8 @@ loaded_state load_backup(const std::filesystem::path& file, std::string_view app
 /// back. If the call fails or is interrupted, it leaves the directory empty, or such that no node starts on
 /// it. Repeat it before you start any member, because members with empty directories found a cluster without
 /// the data.
-/// @throws std::invalid_argument if an option is invalid, if `version` is below the state's, or if
-/// `make_state` cannot load the state
+/// @throws std::invalid_argument if an option is invalid, if `version` is below the state's, if `make_state`
+///   cannot load the state, or if that has a `problem`. Clear it to accept a replay that differs
 /// @throws std::runtime_error if the directory is not empty, or cannot be written
 void restore(const node_options& options, loaded_state state);
 
