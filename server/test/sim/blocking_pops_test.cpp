@@ -76,6 +76,23 @@ TEST_CASE("every blocking pop that times out at the leader leaves its key as it 
   }
 }
 
+TEST_CASE("a pop that does not block returns its element after a timeout, also to a busy key") {
+  queue_cluster cluster({.server = {.snapshot_after_bytes = std::size_t{1} << 30U}}); // it must apply the pop
+  const auto leader = cluster.first_leader;
+  const auto node = cluster.follower();
+  for (const auto peer : cluster.ids())
+    cluster.network().cut_one_way(peer, node);
+  REQUIRE(cluster.call(node, "LPOP jobs").starts_with("-TIMEOUT"));
+  REQUIRE(cluster.length_at(leader) == 0);
+  cluster.heal();
+  const auto producer = cluster.connect(leader);
+  for (const auto deadline = cluster.now() + 2s; cluster.now() < deadline; cluster.read(producer)) {
+    cluster.send(producer, "RPUSH jobs later\r\n");
+    cluster.run_for(1ms);
+  }
+  CHECK(cluster.call(leader, "LPOP jobs 2") == "*2\r\n$3\r\njob\r\n$5\r\nlater\r\n");
+}
+
 TEST_CASE_FIXTURE(queue_cluster, "a pop that does not block, or is in a transaction, stays in effect") {
   std::string pop = "LPOP jobs";
   SUBCASE("it does not block") {}
