@@ -1,6 +1,7 @@
 // Writes trace files.
 
 #include "actors/trace/binary_records.hpp"
+#include "actors/trace/numbered_lines.hpp"
 #include "actors/trace/system_calls.hpp"
 
 #include <algorithm>
@@ -136,6 +137,7 @@ void file_sink::writer_loop() {
   // Reuse the buffers: allocating them costs more than filling them.
   std::string records;
   std::string text;
+  numbering_printer printer;
   std::unique_lock lock(mutex_);
   for (;;) {
     work_available_.wait(lock, [&] { return !is_flushed() || stopping_; });
@@ -153,7 +155,7 @@ void file_sink::writer_loop() {
     lock.unlock(); // do not block producers during I/O
     text.clear();
     if (error.empty()) { // otherwise the last line would wait for records that are dropped anyway
-      print(records, text);
+      printer.print(records, text);
       error = write_text_to_file(text += last_line);
     }
     if (!error.empty() && !last_line.empty())

@@ -99,6 +99,43 @@ TEST_CASE_FIXTURE(verdict_directory, "a part of a trace neither passes nor becom
   expect_unknown("head -n 1 whole > empty; troupe-trace diff empty empty", "nothing to compare");
 }
 
+TEST_CASE_FIXTURE(verdict_directory, "a trace with lost or repeated lines opens, but gets no verdict") {
+  write("w.json", '{' + put_and_get + '}');
+  for (const auto& run : {std::string(), "--replica " + link_replica(*this, "minimal.py", "correct")}) {
+    expect_pass("troupe-sim w.json --trace whole " + run + " && troupe-check trace whole");
+    for (const auto& [edit, reason] :
+         {std::pair<std::string, std::string>{"9d", "t is damaged: the original line 9 is missing"},
+          {"7,10d", "the original lines 7 to 10 are missing"},
+          {"9p", "the original line 9 is repeated"},
+          {"'8{h;d};9G'", "the original line 8 is missing"},
+          {"2d", "missing the start"}}) {
+      expect_pass("sed " + edit + " whole > t && troupe-trace show t | grep -q ' end'");
+      expect_unknown("troupe-check trace t", reason);
+      expect_unknown("troupe-trace export --to history t", reason);
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(verdict_directory,
+                  "a lost or repeated record is no violation, with or without line numbers") {
+  write("w.json", R"({"replicas": 3, "lifetime": 2, "requests": 20, "mix": 0, "seed": 1})");
+  expect_pass("troupe-sim w.json --trace new");
+  expect_pass(
+      R"(sed -E 's/,"line":[0-9]+//' new > old && troupe-check trace old && troupe-trace diff old new)");
+  const std::string commit = R"($(grep -n '"type":"committed"' new | sed -n '7s/:.*//p'))";
+  expect_unknown("sed " + commit + "d new | troupe-check trace -", "is missing");
+  expect_unknown("sed " + commit + "p old | troupe-check trace -", "is repeated");
+  expect_unknown("sed 100,200d old | troupe-check trace -", "is missing");
+}
+
+TEST_CASE_FIXTURE(verdict_directory, "a filtered trace still has the violation that its run has recorded") {
+  const auto result =
+      run_printed(*this, "troupe-sim drill " TROUPE_TEST_DIR
+                         "/drills/pitfall-02-forgotten-vote.txt --trace t; sed 9d t | troupe-check trace -");
+  CHECK(result.status == 1);
+  CHECK(contains(result.out, "violation recorded by the run"));
+}
+
 TEST_CASE_FIXTURE(verdict_directory, "each part of a protocol file that never matches is reported") {
   write("p.json", R"json({
     "vote_request": [{"type": "request_vote", "term": "Term", "last_index": "last"}],
