@@ -1,9 +1,10 @@
 #pragma once
 // Reads a file of certificates or keys, which OpenSSL would read at any size.
 
-#include "actors/net/pem_size.hpp"
+#include <fmt/format.h>
 
 #include <cerrno>
+#include <cstddef>
 #include <cstdio>
 #include <expected>
 #include <memory>
@@ -11,6 +12,8 @@
 #include <system_error>
 
 namespace troupe::net {
+
+inline constexpr std::size_t max_pem_bytes = 16 << 20;
 
 /// Reads a file or a pipe, but stops soon after `max_pem_bytes`. The error does not name the path.
 inline std::expected<std::string, std::string> read_up_to_pem_limit(const std::string& path) {

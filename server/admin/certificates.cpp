@@ -1,5 +1,5 @@
 #include "actors/disk/durable_paths.hpp"
-#include "actors/net/pem_size.hpp"
+#include "actors/net/pem_file.hpp"
 #include "actors/net/tls_files.hpp"
 #include "app/print.hpp"
 #include "protocol/cluster/bootstrapper.hpp"
@@ -11,6 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <memory>
@@ -40,10 +41,12 @@ T require(T result, std::string_view action) {
 }
 
 bio_ptr open(const std::string& path) {
-  net::check_pem_size<app::usage_error>(path);
-  bio_ptr file(BIO_new_file(path.c_str(), "r"));
-  if (!file)
+  if (::access(path.c_str(), R_OK) != 0)
     throw app::usage_error(fmt::format("cannot open {}: {}", path, std::strerror(errno)));
+  const auto text = net::read_pem_file<app::usage_error>(path);
+  bio_ptr file(BIO_new(BIO_s_mem()));
+  require(file && BIO_write(file.get(), text.data(), static_cast<int>(text.size())) >= 0, "read " + path);
+  BIO_set_mem_eof_return(file.get(), 0);
   return file;
 }
 
@@ -142,9 +145,9 @@ std::string unique_ca_name() {
 
 /// Renewal replaces a certificate and its key. This program could not make those of another CA again.
 void refuse_foreign_certificate(const std::string& path, const certified_key& ca) {
-  net::check_pem_size<app::usage_error>(path);
-  const bio_ptr file(BIO_new_file(path.c_str(), "r"));
-  const certificate_ptr existing(file ? PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr) : nullptr);
+  if (!std::filesystem::exists(path))
+    return;
+  const certificate_ptr existing(PEM_read_bio_X509(open(path).get(), nullptr, nullptr, nullptr));
   const bool is_foreign = existing && X509_verify(existing.get(), ca.key.get()) != 1;
   ERR_clear_error();
   if (is_foreign)

@@ -213,3 +213,12 @@ def test_no_certificate_is_issued_for_a_name_that_no_member_can_have(cluster, na
     assert result.returncode == 2 and "invalid node name" in result.stdout
     assert result.stdout.rstrip("\n").isprintable()
     assert not list(directory.iterdir())
+
+
+@pytest.mark.parametrize("file", ["ca.pem", "ca.key", "a1.pem"])
+def test_no_certificate_is_issued_beside_an_endless_file(cluster, ca, file):
+    (ca / file).unlink()
+    (ca / file).symlink_to("/dev/stdin")
+    result = cluster.run("sh", "-c", 'yes | timeout 5 "$@"', "sh", cluster.programs / "troupe-admin", "certificates",
+                         ca.directory, "a1", check=False)
+    assert result.returncode == 2 and f"{file}: exceeds 16 MiB" in result.stdout
