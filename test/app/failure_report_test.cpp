@@ -134,7 +134,9 @@ TEST_CASE("a flood gets the course's grade, but is inconclusive, and fails a cha
       simulate(dir, {"--replica", replica, "--seed", "1", dir.write("flood.json", R"({"lifetime": 30,
     "replicas": 5, "requests": 500, "max_packets": 3000, "events": [{"type": "kill_leader", "time": 25}]})")});
   CAPTURE(course.out);
-  CHECK(course.status == 2);
+  CHECK(course.status == 1); // this replica also acknowledges puts before it has copied them
+  CHECK(contains(course.out, "broken rules of Raft: ack-before-majority"));
+  CHECK(contains(course.out, "unknown: 1 of 1 run did not fail, but left something untested"));
   CHECK(course.run()["passed"].GetBool());
   CHECK(contains(course.out, "warning: stopped at max_packets"));
   CHECK(contains(course.out, "no fault was tested"));

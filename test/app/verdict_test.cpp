@@ -50,10 +50,12 @@ TEST_CASE_FIXTURE(verdict_directory,
   const auto replica = link_replica(*this, "minimal.py", "names-no-leader");
   write("kill.json", '{' + put_and_get + R"(, "events": [{"type": "kill_leader", "time": 1.5},
     {"type": "part_hard", "time": 1.6}]})");
-  for (const auto* scenario : {"crash-4", "kill.json"}) {
+  // The longer run also shows that this replica breaks a rule of Raft.
+  for (const auto& [scenario, status] : {std::pair("crash-4", 1), {"kill.json", 2}}) {
     const auto result = simulate(*this, {"--replica", replica, scenario, "--seed", "1"});
     CAPTURE(result.out);
-    CHECK(result.status == 2);
+    CHECK(result.status == status);
+    CHECK(contains(result.out, "left something untested"));
     CHECK(result.run()["passed"].GetBool());
     CHECK(contains(result.out, "no replica ever named a leader"));
   }
