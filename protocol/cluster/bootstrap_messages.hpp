@@ -1,6 +1,7 @@
 #pragma once
 // What a node with an empty directory asks the nodes in its list of initial members, and their answers.
 
+#include "protocol/cluster/host_case.hpp"
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
 
@@ -19,7 +20,9 @@ using directory_id = std::uint64_t;
 struct listed_member {
   std::string name;
   std::string address; ///< `HOST:PEERPORT`
-  bool operator==(const listed_member&) const = default;
+  bool operator==(const listed_member& other) const {
+    return name == other.name && is_same_host(address, other.address);
+  }
   TROUPE_FIELDS("listed_member", name, address);
 };
 

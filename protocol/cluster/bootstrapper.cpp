@@ -148,8 +148,10 @@ std::optional<founder_set> bootstrapper::observed_set() const {
   founder_set founders;
   auto other = contacts_.begin();
   auto id = options_.first_id;
-  for (const auto& [name, address] : options_.list) {
-    const auto* const peer = name == options_.name ? nullptr : answer_of<directory_is_empty>(*other++);
+  for (const auto& listed : options_.list) {
+    const auto* const peer = listed.name == options_.name ? nullptr : answer_of<directory_is_empty>(*other++);
+    // The lists may differ in case. All founders take the spelling that a node has for itself.
+    const auto& [name, address] = peer ? *std::ranges::find(peer->list, listed) : listed;
     founders.push_back({{id, name, address, peer ? peer->version : options_.version},
                         peer ? peer->directory : state_.directory});
     ++id.value;

@@ -1,6 +1,6 @@
 #pragma once
 // Host names do not depend on case (RFC 4343). They still keep their spelling, which is part of stored data
-// and of a cluster's name. So the founders of a cluster must spell them alike.
+// and of a cluster's name.
 
 #include <algorithm>
 #include <string_view>
