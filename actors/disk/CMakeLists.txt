@@ -11,6 +11,7 @@ troupe_library(troupe_disk INSTALL
     recover.cpp
     retention.cpp
     segment_index.cpp
+    slot_file.cpp
     snapshot_file.cpp
   PUBLIC troupe_protocol troupe_trace_recorder troupe_input_file
   PRIVATE troupe_isal troupe_zstd)

@@ -76,6 +76,14 @@ void background_storage::run_before_next_batch(std::function<void()> job) {
   work_available_.notify_one();
 }
 
+void background_storage::run_beside_batches(std::function<void()> job) {
+  {
+    const std::lock_guard lock(mutex_);
+    side_jobs_.push_back(std::move(job));
+  }
+  part_available_.notify_one();
+}
+
 bool background_storage::should_be_quick(const batch& pending) const {
   constexpr std::size_t max_bytes = 4 << 10; // with 50 clients, larger limits were up to 12 % slower
   return was_quick_ && pending.records.size() <= max_bytes && pending.snapshots.empty() &&
@@ -179,9 +187,17 @@ void background_storage::stage_snapshot(raft::snapshot_part part, sync_callback 
 void background_storage::run_stager() {
   std::unique_lock lock(mutex_);
   for (bool ok = true; ok;) {
-    part_available_.wait(lock, [this] { return !pending_parts_.empty() || stopping_; });
+    part_available_.wait(lock,
+                         [this] { return !pending_parts_.empty() || !side_jobs_.empty() || stopping_; });
     if (stopping_)
       return;
+    for (const auto& job : std::exchange(side_jobs_, {})) {
+      lock.unlock();
+      job();
+      lock.lock();
+    }
+    if (pending_parts_.empty())
+      continue;
     const auto next = std::move(pending_parts_.front());
     pending_parts_.pop_front();
     lock.unlock();

@@ -46,6 +46,9 @@ class background_storage : public actors::storage {
   /// in the job shows as a sync that does not end. Thread-safe.
   /// @param job  must not throw
   void run_before_next_batch(std::function<void()> job);
+  /// Runs a job on the thread of the snapshots, where it delays no batch. `stop` discards it. Thread-safe.
+  /// @param job  must not throw
+  void run_beside_batches(std::function<void()> job);
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver_result();
@@ -72,7 +75,7 @@ class background_storage : public actors::storage {
   std::optional<batch> quick_batch_;   ///< for `run_quick_sync`; belongs to the thread of `sync`
   std::optional<batch> pending_batch_; ///< for the worker
   std::optional<batch> stalled_batch_; ///< did not fit on the disk; the next sync retries it
-  std::vector<std::function<void()>> pending_jobs_;
+  std::vector<std::function<void()>> pending_jobs_, side_jobs_;
   std::optional<actors::sync_result> result_;
   bool syncing_ = false;
   sync_callback on_done_; ///< from the last sync(); also receives later errors in removing segments
