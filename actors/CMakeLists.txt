@@ -5,6 +5,7 @@ troupe_library(troupe_consensus INSTALL PRECOMPILE caf
     log_store.cpp
     actor_group.cpp
     clock_lag.cpp
+    rollback_witness.cpp
     raft_helpers/commit_queue.cpp
     runtime/caf.cpp
     runtime/event_loop.cpp

@@ -5,6 +5,7 @@
 #include "actors/disk/storage.hpp"
 #include "actors/trace/fwd.hpp"
 #include "protocol/client_messages.hpp"
+#include "protocol/cluster/position_report.hpp"
 #include "protocol/histogram.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/raft/step.hpp"
@@ -54,6 +55,12 @@ struct follower_lost_entries {
   replica_id follower;
   log_index match; ///< the highest index that it acknowledged
   TROUPE_FIELDS("follower_lost_entries", follower, match);
+};
+
+/// How far this replica's directory has got; see `cluster::position_report`.
+struct log_synced {
+  cluster::stored_position recovered, synced;
+  TROUPE_FIELDS("log_synced", synced);
 };
 
 // ---- to raft. It also takes those inputs of the core that need no translation, such as `raft::propose`.
@@ -110,6 +117,12 @@ struct parts_written {
   TROUPE_FIELDS("parts_written", number);
 };
 
+/// The state machine can load this snapshot from the leader, so it may replace the log.
+struct snapshot_accepted {
+  raft::staged_snapshot staged;
+  TROUPE_FIELDS("snapshot_accepted");
+};
+
 /// Closes the raft actor's batch of proposals, or the log store's batch of writes.
 struct flush {
   TROUPE_FIELDS("flush");
@@ -161,6 +174,13 @@ struct snapshot_written {
   /// response.
   bool is_out_of_space = false;
   TROUPE_FIELDS("snapshot_written", error);
+};
+
+/// All of a leader's snapshot is on the disk, but it has not replaced the log yet.
+struct snapshot_received {
+  raft::staged_snapshot staged;
+  std::string sender; ///< its name
+  TROUPE_FIELDS("snapshot_received", sender);
 };
 
 /// Newly committed entries, to be applied in order.

@@ -84,6 +84,8 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   void on_tick(const raft_tick& tick);
   void on_write_done(const write_done& completion);
   void on_parts_written(const parts_written& completion);
+  raft::staged_snapshot unless_unchecked(const raft::staged_snapshot& received);
+  void report_synced_position(instant at);
   void reconcile_membership();
   void send_to_peers(std::vector<raft::outgoing> messages);
 
@@ -98,6 +100,9 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   bool router_on_other_thread_;
   bool replies_as_leader_;
   log_index written_commit_; ///< the highest commit index that the log store has been given
+  log_synced position_;      ///< as last reported
+  instant position_due_at_;  ///< the earliest time for the next report
+  std::uint64_t last_term_or_snapshot_write_ = 0; ///< until that is done, the core is ahead of the disk
   std::vector<raft::entry_data> batch_;
   std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
   commit_queue commits_;

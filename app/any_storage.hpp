@@ -39,6 +39,10 @@ class any_storage {
   auto job_runner() {
     return [this](std::function<void()> job) { disk_.value().run_before_next_batch(std::move(job)); };
   }
+  /// Likewise for `background_storage::run_beside_batches`.
+  auto side_job_runner() {
+    return [this](std::function<void()> job) { disk_.value().run_beside_batches(std::move(job)); };
+  }
 
   /// Call after the last write, and before the actors are destroyed.
   void stop(const actors::host& host) {

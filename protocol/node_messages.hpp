@@ -200,12 +200,29 @@ struct reply_report {
   reply_hashes hashes = {};
   std::optional<log_index> replay_end = {}; ///< the last write before this start, once the node has got there
   bool abstains = false;                    ///< its directory has other hashes, or may still have
-  bool is_inherited = false; ///< a snapshot from the leader has brought some of the replies without a record
+  /// It can agree, but not outvote: some of the replies without a record have come in a snapshot from the
+  /// leader, or contradict an earlier report.
+  bool is_second_hand = false;
 
   /// Whether records cover the whole replay.
   bool is_compared() const { return replay_end && hashes.recorded >= *replay_end; }
   bool operator==(const reply_report&) const = default;
-  TROUPE_FIELDS("reply_report", hashes, replay_end, abstains, is_inherited);
+  TROUPE_FIELDS("reply_report", hashes, replay_end, abstains, is_second_hand);
+};
+
+struct reply_vote {
+  reply_report report = {};
+  /// The vote counts only if these members have the same hashes, because they may have answered otherwise.
+  std::vector<replica_id> witnesses = {};
+  bool operator==(const reply_vote&) const = default;
+  TROUPE_FIELDS("reply_vote", report, witnesses);
+};
+
+/// A node that holds replies asks all members for their hashes. Each answers once it has got that far.
+struct computed_replies {
+  reply_vote vote;
+  bool is_question = false;
+  TROUPE_CODED_FIELDS("computed_replies", 24, vote, is_question);
 };
 
 // ---- reads and health
@@ -236,8 +253,9 @@ struct member_report {
   std::uint32_t program_version = 0;
   std::uint32_t cluster_version = 0; ///< as far as it has applied the log
   reply_report replies = {};
+  encoding::added<1, std::vector<replica_id>> witnesses = {}; ///< see `reply_vote`
   TROUPE_CODED_FIELDS("member_report", 17, applied, stored, is_fit, is_full, program_version, cluster_version,
-                      replies);
+                      replies, witnesses);
 };
 
 // ---- leadership transfers
@@ -263,8 +281,9 @@ struct transfer_declined {
 using router_message =
     std::variant<node_request, open_session, write_rejected, writes_executed, responses_lost, delivery_probe,
                  delivery_confirmed, read_index_request, read_index_response>;
-using supervisor_message = std::variant<member_report, cluster::clock_request, cluster::clock_response,
-                                        state_hash, entries_lost, transfer_request, transfer_declined>;
+using supervisor_message =
+    std::variant<member_report, cluster::clock_request, cluster::clock_response, state_hash, entries_lost,
+                 transfer_request, transfer_declined, computed_replies>;
 using node_message = boost::mp11::mp_append<router_message, supervisor_message>;
 
 } // namespace troupe

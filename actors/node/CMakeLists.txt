@@ -3,7 +3,7 @@ troupe_library(troupe_node_runtime INSTALL PRECOMPILE caf
   SOURCES applier.cpp network.cpp node_actors.cpp node_runtime.cpp router.cpp submission.cpp supervisor.cpp
           applier/backup.cpp applier/execution_reporter.cpp applier/node_members.cpp applier/node_sessions.cpp
           applier/node_state.cpp applier/parts.cpp applier/replay_check.cpp applier/replies.cpp
-          applier/reply_ledger.cpp applier/work_scheduler.cpp
+          applier/reply_ledger.cpp applier/reply_quorum.cpp applier/work_scheduler.cpp
           directory/founding.cpp directory/stored_state.cpp
           network/frames.cpp network/peer_connections.cpp
           router/forwarder.cpp router/read_tracker.cpp router/write_window.cpp
@@ -17,7 +17,8 @@ if(TARGET troupe_network)
     SOURCES caf_handle.cpp node.cpp
             process/backup_file.cpp process/callback_thread.cpp process/directory_monitor.cpp
             process/node_certificates.cpp process/node_process.cpp process/node_process_requests.cpp
-            process/node_trace.cpp process/options_check.cpp process/tcp_connector.cpp
+            process/node_trace.cpp process/options_check.cpp process/program_id.cpp
+            process/tcp_connector.cpp
     PUBLIC troupe_node_runtime troupe_network)
   target_compile_definitions(troupe_node PRIVATE TROUPE_VERSION="${troupe_version}")
 endif()

@@ -16,6 +16,7 @@ constexpr duration max_turn_time = std::chrono::milliseconds(1);
 /// How often a backup looks whether its file has caught up.
 constexpr duration backup_poll_interval = std::chrono::milliseconds(1);
 constexpr auto reply_too_large = "the command was executed, but its reply exceeds 32 MiB";
+constexpr auto reply_is_disputed = "the command was executed, but no majority has had the same reply";
 
 /// A part has a turn of its own, so that a trace shows what has taken the time.
 bool is_part(work_kind kind) { return kind != work_kind::entry && kind != work_kind::read; }
@@ -26,7 +27,11 @@ applier::applier(caf::actor_config& config, handles_ptr<node_handles> handles,
                  std::unique_ptr<node_state> state, settings own, host services)
     : actor_base(config, actor_kind::applier, std::move(handles), std::move(services)),
       state_(std::move(state)), settings_(std::move(own)),
-      progress_(*state_, with_verifier(settings_.snapshots)), replay_(std::move(settings_.replay)) {}
+      progress_(*state_, with_verifier(settings_.snapshots)), replay_(std::move(settings_.replay)),
+      quorum_(host_.self, settings_.session, actors_->notes) {
+  quorum_.on_snapshot(state_->replies().hashes());
+  quorum_.on_members(state_->members());
+}
 
 applier::behavior_type applier::make_behavior() {
   const std::tuple handlers{
@@ -41,11 +46,18 @@ applier::behavior_type applier::make_behavior() {
         take_step(turn.work, now());
         end_turn();
       },
+      [this](peer_replies& received) { quorum_.on_vote(received.from, std::move(received.message)); },
       [this](const snapshot_written& response) { on_snapshot_written(response); },
       [this](progress_tick tick) { on_progress_tick(tick.room); },
       [this](snapshot_wanted request) { wanted_snapshot_ = request.index; },
       [this](const applier_tick& tick) { timers_.on_fired(tick.deadline); },
       [this](const install_snapshot& message) { begin_load(message); },
+      [this](snapshot_received& offer) { offered_ = offered_snapshot{std::move(offer)}; },
+      [this](const programs_changed& change) {
+        quorum_.on_programs(change.list);
+        noted_ = {}; // the listeners may have changed
+        are_notes_due_ |= !quorum_.is_all_confirmed();
+      },
   };
   return instrument(handlers, [this] { work(); });
 }
@@ -66,11 +78,13 @@ void applier::work() {
 }
 
 void applier::end_turn() {
+  begin_snapshot_if_due();
+  if (!actors_->is_stopping)
+    compare_replies();
   if (auto report = reporter_.take_report(); !report.list.empty() || !report.skipped.empty())
     send(actors_->router, std::move(report));
   publish_members();
   publish_replies(false);
-  begin_snapshot_if_due();
   const auto next = scheduler_.pick(ready_work(now()));
   is_turn_pending_ = next.has_value();
   if (next)
@@ -90,11 +104,12 @@ work_scheduler::kind_set applier::ready_work(instant at) {
     return ready;
   const auto set = [&](work_kind kind, bool is_ready) { ready[static_cast<std::size_t>(kind)] = is_ready; };
   set(work_kind::read, due_reads(at) != nullptr);
-  set(work_kind::entry, !entries_.empty() && !progress_.loading() && !progress_.is_part_overdue() &&
-                            !progress_.was_abandoned_twice());
-  set(work_kind::load, progress_.loading() != nullptr);
-  set(work_kind::snapshot, progress_.can_write_part());
-  set(work_kind::backup, backup_ && !progress_.loading() && backup_->is_ready());
+  set(work_kind::entry, !entries_.empty() && !progress_.loading() &&
+                            !(progress_.is_part_overdue() && may_write_snapshot()) && !pauses_entries(at));
+  set(work_kind::load, progress_.loading() != nullptr || is_checking_offer());
+  set(work_kind::snapshot, progress_.can_write_part() && may_write_snapshot());
+  set(work_kind::backup, backup_ && !progress_.loading() && backup_->is_ready() &&
+                             (quorum_.is_all_confirmed() || backup_->has_view() || backup_->has_failed()));
   set(work_kind::hash, hash_.has_value());
   return ready;
 }
@@ -109,7 +124,7 @@ instant applier::take_step(work_kind kind, instant began_at) {
     apply_next_entry();
     break;
   case work_kind::load:
-    load_part();
+    progress_.loading() ? load_part() : check_offered_part();
     break;
   case work_kind::snapshot:
     if (auto deletion = progress_.abandon_dropped_views()) // its answer begins the next attempt
@@ -141,6 +156,11 @@ void applier::on_progress_tick(room_level room) {
   room_ = room;
   stop_if_doubt_remains();
   publish_replies(true);
+  ++ticks_;
+  confirmed_at_tick_ = quorum_.confirmed();
+  asked_.reset(); // the question or its answers may have been lost
+  if (offered_ && offered_->offer.staged.last_index <= progress_.applied())
+    offered_.reset();
   if (room == room_level::stalled && has_snapshot_failed_) // no further entry would make the next attempt due
     snapshot_retry_at_ = std::min(snapshot_retry_at_, now() + snapshot_retry_interval);
   publish_progress();
@@ -184,6 +204,8 @@ void applier::apply_next_entry() {
   else
     apply_control_entry(*entry);
   replay_.on_entry(entry->index, state_->replies().hashes());
+  if (replay_.matched() > quorum_.confirmed())
+    quorum_.confirm(replay_.matched());
   if (returns_credit)
     send(actors_->raft, commit_credit{});
 }
@@ -199,42 +221,61 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
     report_session(false);
   if (verdict != execute)
     return;
-  const auto& held = *state_->sessions().find_reply(sequence);
-  reporter_.on_executed(state_->sessions().owner_of(sequence.session), sequence,
-                        write.command.total_bytes() + (held ? held->size() : 0));
+  const auto last_write = state_->replies().hashes().last_write;
+  if (last_write == entry.index && !write.admin.value)
+    quorum_.on_write(applied_checkpoint());
+  const auto& result = *state_->sessions().find_reply(sequence);
+  const held_write executed{last_write, sequence.number,
+                            write.command.total_bytes() + (result ? result->size() : 0)};
+  if (!is_own)
+    reporter_.on_executed(state_->sessions().owner_of(sequence.session), sequence, executed.bytes);
   if (const auto& admin = write.admin.value; !admin) {
     after_call(state_call::apply);
   } else if (std::holds_alternative<remove_member>(*admin)) {
     has_new_members_ = true;
+    quorum_.on_members(state_->members());
   } else if (state_->sessions().current(host_.self) == settings_.session) { // a replay repeats no comparison
     publish_members(); // so that the caller knows whose hashes to expect
     begin_hash(write.id);
   }
-  if (is_own)
-    answer_executed_writes();
+  if (is_own && quorum_.is_all_confirmed() && held_writes_.empty())
+    release_write(executed);
+  else if (is_own)
+    held_writes_.push_back(executed);
 }
 
 void applier::apply_control_entry(const raft::entry& entry) {
+  const auto recorded = state_->replies().hashes().recorded;
   if (const auto mismatch = state_->apply_control_entry(entry))
-    stop_for(*mismatch);
+    throw differing_replies_error(mismatch->after, mismatch->last);
   // Only a majority's hash overrides the one that this node has stored.
-  if (const auto& doubt = replay_.doubt(), &undecided = state_->replies().disagreement();
-      doubt && undecided && undecided->last > doubt->after)
-    stop_for(*doubt);
-  has_new_members_ |= !std::holds_alternative<raft::no_op>(entry.payload) && !decode_upgrade_entry(entry);
+  const auto& undecided = state_->replies().disagreement();
+  if (const auto& doubt = replay_.doubt(); doubt && undecided && undecided->last > doubt->after)
+    throw differing_replies_error(doubt->after, doubt->last);
+  if (const auto mark = state_->replies().hashes().recorded; mark != recorded) {
+    if (undecided && undecided->last == mark)
+      on_tie(mark);
+    quorum_.on_record(mark);
+  }
+  if (!std::holds_alternative<raft::no_op>(entry.payload) && !decode_upgrade_entry(entry)) {
+    has_new_members_ = true;
+    quorum_.on_members(state_->members());
+  }
   if (const auto opening = decode_open_session(entry); opening && opening->node == host_.self)
     report_session(opening->session == settings_.session);
 }
 
 /// The session keeps each reply until a later write acknowledges it, so a snapshot has the missing ones too.
-void applier::answer_executed_writes() {
-  for (; !awaited_.empty(); awaited_.pop_front()) {
+void applier::answer_executed_writes(std::uint64_t last_number, bool is_disputed) {
+  for (; !awaited_.empty() && awaited_.front().number <= last_number; awaited_.pop_front()) {
     const auto& [number, ticket, waiting] = awaited_.front();
     const auto* const held = state_->sessions().find_reply({settings_.session, number});
     if (!held)
       return;
     if (!waiting)
       send(actors_->supervisor, admin_executed{ticket, node_state::admin_result_of(*held)});
+    else if (is_disputed)
+      answer(ticket, *waiting, {outcome::unknown, reply_is_disputed});
     else
       answer(ticket, *waiting, *held ? reply{outcome::ok, **held} : reply{outcome::unknown, reply_too_large});
   }
@@ -255,20 +296,28 @@ void applier::publish_members() {
 
 // ---- reads
 
-/// Returns the queue whose first read is next, or null if none is due.
+/// Whether the state is recent enough for the read, or the read has timed out.
+bool applier::is_due(const indexed_read& read, instant at) const {
+  const bool has_time = progress_.applied_time() >= read.min_time;
+  const bool is_best = has_time && progress_.applied() >= read.wanted_index;
+  const bool may_settle =
+      at >= read.patient_until && (has_time || (entries_.empty() && !progress_.loading()));
+  return at >= read.request.deadline || (progress_.applied() >= read.index && (is_best || may_settle));
+}
+
+/// Returns the queue whose first read is next, or null if none is due. What a task sees cannot be held back,
+/// so it waits for the confirmation before it runs.
 applier::read_queue* applier::due_reads(instant at) {
   read_queue* due = nullptr;
   for (auto* const queue : {&stale_reads_, &reads_}) {
-    if (queue->reads.empty())
+    if (queue->reads.empty() || !is_due(queue->reads.front(), at))
       continue;
-    const auto& read = queue->reads.front();
-    const bool has_time = progress_.applied_time() >= read.min_time;
-    const bool is_best = has_time && progress_.applied() >= read.wanted_index;
-    const bool may_settle =
-        at >= read.patient_until && (has_time || (entries_.empty() && !progress_.loading()));
-    const bool is_due =
-        at >= read.request.deadline || (progress_.applied() >= read.index && (is_best || may_settle));
-    if (is_due && (!due || read.request.deadline < due->reads.front().request.deadline))
+    const auto& request = queue->reads.front().request;
+    const bool must_wait = request.task ? !quorum_.is_all_confirmed() || !held_reads_.empty()
+                                        : held_read_bytes_ >= read_tracker::window_bytes;
+    if (queue == &reads_ && must_wait && at < request.deadline)
+      continue;
+    if (!due || request.deadline < due->reads.front().request.deadline)
       due = queue;
   }
   return due;
@@ -277,21 +326,32 @@ applier::read_queue* applier::due_reads(instant at) {
 /// An exception fails only this read.
 void applier::run_next_read(instant at) {
   auto& queue = *due_reads(at);
-  const auto request = std::move(queue.reads.front().request);
+  auto request = std::move(queue.reads.front().request);
   queue.reads.pop_front();
+  reply result{outcome::no_effect, {}};
   if (at >= request.deadline) {
-    answer(request.ticket, *request.caller, {outcome::no_effect, late_read_reason});
+    result.value = late_read_reason;
   } else if (request.task) {
     run_task(request);
+    return count_finished(queue, request);
   } else {
-    std::string result;
-    auto failure = failure_of(read_has_thrown, [&] { result = state_->read(request.command, {}); });
-    if (result.size() > max_node_payload_bytes)
+    auto failure = failure_of(read_has_thrown, [&] { result.value = state_->read(request.command, {}); });
+    if (result.value.size() > max_node_payload_bytes)
       failure = reply_too_large;
     after_call(state_call::read);
-    answer(request.ticket, *request.caller,
-           failure ? reply{outcome::no_effect, std::move(*failure)} : reply{outcome::ok, std::move(result)});
+    result = failure ? reply{outcome::no_effect, std::move(*failure)}
+                     : reply{outcome::ok, std::move(result.value)};
   }
+  if (&queue == &reads_ && (!quorum_.is_all_confirmed() || !held_reads_.empty())) {
+    held_read_bytes_ += result.value.size();
+    held_reads_.push_back({state_->replies().hashes().last_write, std::move(request), std::move(result)});
+    return;
+  }
+  answer(request.ticket, *request.caller, std::move(result));
+  count_finished(queue, request);
+}
+
+void applier::count_finished(read_queue& queue, const submission& request) {
   queue.finished_bytes += request.command.total_bytes();
   if (++queue.finished >= read_tracker::window_requests / 4 ||
       queue.finished_bytes >= read_tracker::window_bytes / 4) {
@@ -301,6 +361,8 @@ void applier::run_next_read(instant at) {
 }
 
 void applier::run_task(const submission& request) {
+  if (request.task->wanted != freshness::stale)
+    store_notes();
   if (!request.caller->claim())
     return;
   auto& task = *request.task;
@@ -323,7 +385,12 @@ void applier::run_task(const submission& request) {
 // ---- answers
 
 void applier::answer(request_ticket ticket, caller& waiting, reply result) {
-  if (actors_->is_stopping || !waiting.claim())
+  if (actors_->is_stopping)
+    return;
+  are_notes_due_ = true;
+  if (entries_.empty()) // the caller may end the process before this turn does
+    store_notes();
+  if (!waiting.claim())
     return;
   record_reply(ticket, result);
   waiting.deliver(std::move(result));

@@ -1,7 +1,9 @@
 #pragma once
+#include "actors/disk/slot_file.hpp"
 #include "actors/node/applier/backup.hpp"
 #include "actors/node/applier/execution_reporter.hpp"
 #include "actors/node/applier/node_state.hpp"
+#include "actors/node/applier/reply_quorum.hpp"
 #include "actors/node/applier/work_scheduler.hpp"
 #include "actors/node/interfaces.hpp"
 #include "actors/runtime/actor_base.hpp"
@@ -24,6 +26,7 @@ class applier : public actor_base<applier_actor, node_handles> {
     std::string application;
     snapshot_options snapshots;
     replay_check replay;
+    disk::slot_file* notes_file;                          ///< must outlive the actor
     std::function<void(state_call)> after_call = nullptr; ///< for simulators
   };
 
@@ -45,6 +48,25 @@ class applier : public actor_base<applier_actor, node_handles> {
     std::deque<indexed_read> reads;
     std::size_t finished = 0, finished_bytes = 0; ///< of those that the router has not been told of
   };
+  /// This node's write or read, whose reply waits until `last_write` is confirmed.
+  struct held_write {
+    log_index last_write;
+    std::uint64_t number = 0;
+    std::size_t bytes = 0; ///< of the command and its reply
+    bool is_disputed = false;
+  };
+  struct held_read {
+    log_index last_write;
+    submission request;
+    reply result;
+  };
+  /// A snapshot from the leader, which is parsed before it may replace the log.
+  struct offered_snapshot {
+    snapshot_received offer;
+    std::unique_ptr<raft::snapshot_reader> reader = nullptr;
+    std::uint64_t offset = 0;
+    bool is_accepted = false;
+  };
   struct pending_hash {
     request_id comparison;
     std::unique_ptr<snapshot_writer> view;
@@ -65,19 +87,31 @@ class applier : public actor_base<applier_actor, node_handles> {
   void apply_next_entry();
   void apply_write(const raft::entry& entry, const node_request& write);
   void apply_control_entry(const raft::entry& entry);
-  void answer_executed_writes();
+  void answer_executed_writes(std::uint64_t last_number = UINT64_MAX, bool is_disputed = false);
   void report_session(bool is_answer);
   void publish_members();
 
   // ---- the hashes of the replies: applier/replies.cpp
+  void compare_replies();
+  reply_checkpoint applied_checkpoint() const;
+  void store_notes();
   void publish_replies(bool is_due);
+  bool awaits_confirmation();
+  bool needs_confirmed_state(instant at) const;
+  bool pauses_entries(instant at) const;
+  bool may_write_snapshot() const;
+  void release_confirmed();
+  void release_write(const held_write& write);
+  void run_held_reads_again();
+  void on_tie(log_index mark);
   void stop_if_doubt_remains();
-  [[noreturn]] void stop_for(index_range mismatch);
 
   // ---- reads
+  bool is_due(const indexed_read& read, instant at) const;
   read_queue* due_reads(instant at);
   void run_next_read(instant at);
   void run_task(const submission& request);
+  void count_finished(read_queue& queue, const submission& request);
 
   // ---- answers
   void answer(request_ticket ticket, caller& waiting, reply result);
@@ -86,6 +120,8 @@ class applier : public actor_base<applier_actor, node_handles> {
   // ---- work in parts: applier/parts.cpp
   snapshot_options with_verifier(snapshot_options options) const;
   void begin_load(const install_snapshot& message);
+  bool is_checking_offer() const { return offered_ && !offered_->is_accepted; }
+  void check_offered_part();
   void load_part();
   void on_snapshot_loaded();
   void begin_snapshot_if_due();
@@ -109,9 +145,20 @@ class applier : public actor_base<applier_actor, node_handles> {
   read_queue reads_, stale_reads_;
 
   replay_check replay_;
+  reply_quorum quorum_;
   replies_changed published_replies_;
   int idle_ticks_in_doubt_ = 0;
+  std::uint64_t ticks_ = 0;
+  log_index confirmed_at_tick_;
+  std::optional<reply_hashes> asked_;        ///< in the last question since the last tick
+  std::pair<log_index, reply_hashes> noted_; ///< in the file: what was confirmed, and what was computed
+  bool are_notes_due_ = false;               ///< at the end of this turn
+  std::deque<held_write> held_writes_;
+  std::deque<held_read> held_reads_;
+  std::size_t held_read_bytes_ = 0;
 
+  std::optional<offered_snapshot> offered_;
+  log_index snapshot_write_; ///< the last write in the last snapshot that this node has begun
   bool load_returns_credit_ = false;
   bool is_load_from_leader_ = false;
   log_index wanted_snapshot_;

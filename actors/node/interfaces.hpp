@@ -7,7 +7,7 @@
 #include "actors/node/messages.hpp"
 
 // These ids must end before those of the server, which begin at 3800.
-TROUPE_MESSAGE_TYPES(troupe_node_actors, 3755, actors::peer_connected, actors::peer_events, actors::from_node,
+TROUPE_MESSAGE_TYPES(troupe_node_actors, 3760, actors::peer_connected, actors::peer_events, actors::from_node,
                      actors::to_node, actors::join_response, actors::submitted, actors::from_router,
                      actors::node_conditions, actors::execution_report, actors::current_session,
                      actors::reads_finished, actors::router_tick, admit_member, actors::apply_entries,
@@ -16,20 +16,23 @@ TROUPE_MESSAGE_TYPES(troupe_node_actors, 3755, actors::peer_connected, actors::p
                      actors::from_supervisor, actors::members_changed, actors::snapshot_outcome,
                      actors::connections_changed, actors::join_request, actors::node_removed,
                      actors::settle_time, actors::begin_shutdown, actors::health_tick, state_hash,
-                     actors::propose_upgrade, actors::snapshot_wanted, actors::replies_changed)
+                     actors::propose_upgrade, actors::snapshot_wanted, actors::replies_changed,
+                     actors::programs_changed, actors::peer_replies, actors::directory_refused,
+                     actors::peer_started)
 
 namespace troupe::actors {
 
 /// Translates between the frames on the connections and the messages of the other actors.
 using node_network_actor =
-    composed<peer_network_interface,
+    composed<peer_network_interface, sync_listener,
              actor_interface<
                  // From the transport. Passed on to the raft actor, and `peer_connected` to the router and
                  // the supervisor.
                  peer_events,
                  // From the transport. Passed on as `from_router` and `from_supervisor`.
                  from_node,
-                 // From the router or the supervisor. The messages arrive, or a `peer_connected` follows.
+                 // From the router, the supervisor or the applier. The messages arrive, or a `peer_connected`
+                 // follows.
                  to_node,
                  // From the supervisor. No answer.
                  join_response,
@@ -63,7 +66,7 @@ using node_router_actor =
 
 /// Owns the replicated state, and runs on the state machine's thread.
 using applier_actor =
-    composed<snapshot_listener,
+    composed<snapshot_listener, snapshot_checker,
              actor_interface<
                  // From the router, for each `committed`. The callers are answered, and the raft actor gets
                  // its credit.
@@ -74,6 +77,10 @@ using applier_actor =
                  local_reads,
                  // From the supervisor. Success shows in `log_room`, and a failure as `snapshot_outcome`.
                  snapshot_wanted,
+                 // From the supervisor. No answer.
+                 programs_changed,
+                 // From the supervisor. A question is answered with a `to_node`.
+                 peer_replies,
                  // From the applier itself.
                  next_turn,
                  // From the applier's own timer.
@@ -109,6 +116,11 @@ using supervisor_actor =
                  join_request,
                  // From the transport. The node stops.
                  node_removed,
+                 // From the network actor, and from the owner for the peers that the directory remembers.
+                 // Passed on as `programs_changed`.
+                 peer_started,
+                 // From the network actor. The node stops.
+                 directory_refused,
                  // From the router. Answered by `node_conditions` once the time is settled.
                  settle_time,
                  // From the owner. The peers learn that this node is not fit to lead.
@@ -132,7 +144,7 @@ struct node_handles : consensus_handles {
   supervisor_actor supervisor;
   mutable applier_gauge gauge;
   /// What to store at a stop. The applier writes it, and the owner reads it once that no longer runs.
-  mutable std::optional<reply_checkpoint> checkpoint;
+  mutable reply_notes notes;
 };
 
 } // namespace troupe::actors

@@ -21,7 +21,8 @@ struct peer_connected {
 
 /// What has happened on the connections to the peers, in order.
 struct peer_events {
-  using event = std::variant<raft::received, raft::connection_closed, raft::link_progress, peer_connected>;
+  using event = std::variant<raft::received, raft::connection_closed, raft::link_progress, peer_connected,
+                             cluster::position_received>;
   std::vector<event> list;
   /// The events are not traced, because the trace records what the other actors get.
   TROUPE_FIELDS("peer_events");
@@ -152,6 +153,27 @@ struct local_reads {
   TROUPE_FIELDS("local_reads", are_stale, list);
 };
 
+/// The program that a member has last announced.
+struct peer_program {
+  replica_id id;
+  session_id session = {}; ///< of that start
+  bool is_same = false;    ///< as this node's
+  bool is_reached = false; ///< what this node sends may arrive there
+  bool operator==(const peer_program&) const = default;
+  TROUPE_FIELDS("peer_program", id, session, is_same, is_reached);
+};
+
+struct programs_changed {
+  std::vector<peer_program> list;
+  TROUPE_FIELDS("programs_changed", list);
+};
+
+struct peer_replies {
+  replica_id from;
+  computed_replies message;
+  TROUPE_FIELDS("peer_replies", from, message);
+};
+
 /// The kinds of the applier's work.
 enum class work_kind { read, entry, load, snapshot, backup, hash };
 constexpr std::string_view to_string(work_kind kind) {
@@ -220,11 +242,13 @@ struct members_changed {
 
 /// The hashes of the replies and the cluster's version, as of the last entry that the applier has applied.
 struct replies_changed {
-  reply_report report = {};
+  reply_vote vote = {};
   std::uint32_t version = 0;
   std::optional<index_range> disagreement = {}; ///< see `reply_ledger`
+  bool is_waiting = true;                       ///< see `reply_quorum`
+  std::vector<replica_id> dissenters = {}; ///< the voters with other replies, while neither has a majority
   bool operator==(const replies_changed&) const = default;
-  TROUPE_FIELDS("replies_changed", report, version, disagreement);
+  TROUPE_FIELDS("replies_changed", vote, version, disagreement, is_waiting, dissenters);
 };
 
 /// A snapshot has failed, or one has succeeded after that.
@@ -249,6 +273,20 @@ struct join_request {
 /// A member has refused this node, because it has left the cluster.
 struct node_removed {
   TROUPE_FIELDS("node_removed");
+};
+
+/// A process of a peer has announced itself.
+struct peer_started {
+  replica_id id;
+  session_id session;
+  std::uint64_t program = 0;
+  TROUPE_FIELDS("peer_started", id, session, program);
+};
+
+/// A member has refused this node, because it has seen it store more than its directory has.
+struct directory_refused {
+  replica_id witness;
+  TROUPE_FIELDS("directory_refused", witness);
 };
 
 /// Requests wait at this leader until the log time is settled.

@@ -17,6 +17,10 @@ node_network::behavior_type node_network::make_behavior() {
       [this](peer_events& events) { on_events(events); },
       [this](from_node& received) { on_messages(received); },
       [this](to_node& batch) { send_messages(batch); },
+      [this](const log_synced& position) {
+        witness_.on_synced(position);
+        peers_.announce(witness_.report());
+      },
       [this](const role_changed& change) {
         if (change.has_abandoned_backlog) // while that keeps arriving, the followers elect nobody
           peers_.reconnect();
@@ -32,11 +36,37 @@ node_network::behavior_type node_network::make_behavior() {
 void node_network::on_events(peer_events& events) {
   for (auto& event : events.list)
     std::visit(overloaded{[this](peer_connected connection) { announce(connection); },
+                          [this](cluster::position_received& position) { on_position(position); },
+                          [this](raft::received& input) {
+                            if (!ignores(input.from))
+                              send(actors_->raft, std::move(input));
+                          },
+                          [this](raft::link_progress input) {
+                            if (!ignores(input.peer))
+                              send(actors_->raft, input);
+                          },
                           [this](auto& input) { send(actors_->raft, std::move(input)); }},
                event);
 }
 
+void node_network::on_position(const cluster::position_received& position) {
+  using enum rollback_witness::finding;
+  const auto finding = witness_.on_report(position.from, position.report);
+  if (finding == self_is_older && !std::exchange(is_refused_, true)) {
+    send(actors_->supervisor, directory_refused{position.from});
+  } else if (finding == peer_has_started) {
+    send(actors_->supervisor,
+         peer_started{position.from, {position.report.incarnation}, position.report.program});
+  } else if (finding == peer_is_older) {
+    host_.log(log_level::warning,
+              rollback_witness::describe_refusal(peers_.table().name_of(position.from, peers_.members())));
+    peers_.announce(witness_.report());
+  }
+}
+
 void node_network::on_messages(from_node& received) {
+  if (ignores(received.from))
+    return;
   from_router batch{received.from, {}};
   for (auto& message : received.messages)
     std::visit(

@@ -57,6 +57,12 @@ struct node_options {
   /// cluster's version follows once all members run it, and `apply` gets that in `context.version`. From then
   /// on, a node with a lower version stops. A new cluster begins at the lowest version of its founders.
   std::uint32_t version = 1;
+  /// Names the code of the state machine. Unless a node and all voters have the same one and the same
+  /// `version`, it answers only what a majority has computed too, which takes longer. The default is a hash
+  /// of the executable. If that is static, or the class is in a shared library, every start counts as another
+  /// program. Set this if `apply` depends on a setting or on a library that you change, and change it with
+  /// them.
+  std::string program{};
 
   /// A directory with `ca.pem`, and with `NAME.pem` and `NAME.key` for this node. The common name in that
   /// certificate must be the node's name. Without `NAME.pem`, the node takes cert-manager's `ca.crt`,

@@ -30,20 +30,23 @@ raft_setup make_raft_setup(node_actors_setup& setup) {
 node_actors::node_actors(node_actors_setup& setup, std::shared_ptr<node_handles> handles)
     : actor_group(setup.raft_thread, handles, make_raft_setup(setup), setup.disk,
                   stop_all_on_fatal(setup.host, handles), nullptr,
-                  [&setup](raft::stored_state& log) {
-                    setup.replay = replay_check(log, setup.directory.last_stop());
+                  [&](raft::stored_state& log) {
+                    handles->notes =
+                        with_last_stop(setup.notes_file.found<reply_notes>(), setup.directory.file());
+                    setup.replay = replay_check(log, handles->notes);
                   }),
       handles_(std::move(handles)) {
   const auto session = setup.node.session;
-  handles_->network = spawn<node_network>(setup.raft_thread, actor_kind::network, handles_,
-                                          std::ref(setup.peers), setup.on_sending, setup.host);
+  handles_->network =
+      spawn<node_network>(setup.raft_thread, actor_kind::network, handles_, std::ref(setup.peers),
+                          std::ref(setup.witness), setup.on_sending, setup.host);
   handles_->router =
       spawn<node_router>(setup.raft_thread, actor_kind::router, handles_,
                          node_router::settings{session, startup(), setup.has_room_for_replies}, setup.host);
   handles_->applier =
       spawn<applier>(setup.applier_thread, actor_kind::applier, handles_, std::move(setup.state),
                      applier::settings{session, setup.node.identity.application, setup.snapshots,
-                                       std::move(setup.replay), setup.after_call},
+                                       std::move(setup.replay), &setup.notes_file, setup.after_call},
                      setup.host);
   setup.node.stored_snapshot = startup().snapshot_index;
   handles_->supervisor = spawn<supervisor>(setup.raft_thread, actor_kind::supervisor, handles_,
@@ -53,8 +56,12 @@ node_actors::node_actors(node_actors_setup& setup, std::shared_ptr<node_handles>
   handles_->raft_listener = handles_->router;
   handles_->index_listener = handles_->router;
   handles_->observer = handles_->supervisor;
+  handles_->witness = handles_->network;
+  handles_->checker = handles_->applier;
   handles_->request_path = handles_->raft;
   handles_->is_exit_fatal = true;
+  for (const auto& peer : setup.witness.peers())
+    tell(handles_->supervisor, peer_started{peer.id, {peer.incarnation}, peer.program});
   tell(handles_->supervisor, actors::start{});
   start();
 }

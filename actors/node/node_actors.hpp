@@ -15,6 +15,8 @@ struct node_actors_setup {
   peer_connections& peers;
   founding& directory;
   storage& disk;
+  disk::slot_file& notes_file;
+  rollback_witness& witness;
   node_observer& application;
   std::function<bool()> has_room_for_replies;
   actors::host host;

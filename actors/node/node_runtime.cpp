@@ -28,6 +28,8 @@ node_runtime::node_runtime(node_runtime_setup setup, disk::file_system& files, n
       initial_state_(std::make_unique<node_state>(setup_.make_state, setup_.identity.version)),
       founding_(files, setup_.identity),
       peers_(setup_.identity, founding_.directory(), setup_.session, environment, *this) {
+  for (auto** const own : {&setup_.applier_files, &setup_.witness_files})
+    *own = *own ? *own : &files;
   setup_.host.describe_exception = [identity = setup_.identity](const std::exception& error) {
     return describe_node_error(error, identity);
   };
@@ -61,8 +63,11 @@ void node_runtime::stop(const std::string& reason) {
 }
 
 void node_runtime::store_checkpoint() {
-  if (actors_ && actors_->handles().checkpoint)
-    founding_.store_last_stop(*actors_->handles().checkpoint);
+  if (!actors_)
+    return;
+  notes_file_->write(actors_->handles().notes);
+  notes_file_->sync();
+  witness_->sync_now();
 }
 
 void node_runtime::begin_shutdown() {
@@ -74,6 +79,8 @@ void node_runtime::check_every_second() {
   if (is_stopped_)
     return;
   peers_.check();
+  if (actors_)
+    witness_->sync_soon();
   publish_founding_status();
   if (is_founding() && host_.now() >= may_found_at_ + check_interval &&
       log_limiter_.admit(founding_status_.problem, net::log_limiter::time_point(host_.now().since_start)))
@@ -239,6 +246,11 @@ void node_runtime::publish_founding_status() {
 storage& node_runtime::open_log() {
   auto& log = host_.open_log(founding_.log_identity());
   founding_.on_log_created();
+  notes_file_.emplace(*setup_.applier_files, std::string(reply_notes::type_name), reply_notes::slot_bytes);
+  witness_.emplace(
+      *setup_.witness_files, founding_.outcome().cluster_name,
+      cluster::position_report{setup_.session.value, setup_.identity.program},
+      [this](std::function<void()> job) { host_.run_beside_log(std::move(job)); }, setup_.host.fatal);
   return log;
 }
 
@@ -263,6 +275,8 @@ void node_runtime::start_actors(storage& log) {
       .peers = peers_,
       .directory = founding_,
       .disk = log,
+      .notes_file = *notes_file_,
+      .witness = *witness_,
       .application = host_,
       .has_room_for_replies = [this] { return host_.has_room_for_replies(); },
       .host = setup_.host,

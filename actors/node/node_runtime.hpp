@@ -20,6 +20,8 @@ class node_host : public connection_host, public node_observer {
   /// Runs a job that writes the directory, before there are actors, and passes on its exception. Meanwhile,
   /// the host may call `accept`, `submit` and `expire_early_requests`.
   virtual void await_disk(const std::function<void()>& job) { job(); }
+  /// Runs a job that waits for the disk, at once or on a thread where it delays nothing.
+  virtual void run_beside_log(std::function<void()> job) { job(); } // NOLINT(performance-*)
   /// While this is false, no further request is begun.
   virtual bool has_room_for_replies() { return true; }
   /// These two let a simulator's checkers see what Raft sends and gets.
@@ -47,6 +49,10 @@ struct node_runtime_setup {
   duration timeout = std::chrono::seconds(10); ///< of each request
   duration max_call_time = std::chrono::seconds(10);
   duration founding_delay = default_founding_delay; ///< a node that lists only itself has none
+  /// The node's directory once more, for the applier's thread and for the jobs of `run_beside_log`. Null: the
+  /// node has only one thread.
+  disk::file_system* applier_files = nullptr;
+  disk::file_system* witness_files = nullptr;
   step_observer after_step = nullptr;
   std::function<void(state_call)> after_call = nullptr;
 };
@@ -70,8 +76,8 @@ class node_runtime final : connection_listener {
   /// running until they have.
   void stop(const std::string& reason);
 
-  /// Stores how far the state machine has got, and the hashes of its replies, for the next start to check.
-  /// Call at a clean stop, when the actors no longer run.
+  /// Syncs the hashes of the replies, for the next start to check, and the positions of the peers. Call at a
+  /// clean stop, when the actors and the jobs no longer run.
   /// @throws disk::disk_error
   void store_checkpoint();
 
@@ -122,6 +128,8 @@ class node_runtime final : connection_listener {
   peer_connections peers_;
   instant may_found_at_;
   node_status founding_status_;
+  std::optional<disk::slot_file> notes_file_; ///< only the applier uses it while it runs
+  std::optional<rollback_witness> witness_;
   std::optional<node_actors> actors_;
   bool is_stopped_ = false;
   bool has_failed_ = false; ///< to write its directory while it was founding

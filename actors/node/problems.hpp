@@ -2,6 +2,7 @@
 // How a node words what has gone wrong, and when it tells its application.
 
 #include "actors/node/types.hpp"
+#include "protocol/quote.hpp"
 
 #include <fmt/format.h>
 
@@ -14,6 +15,7 @@ namespace troupe::actors {
 inline constexpr std::string_view replies_differ = "this node's replies differ from the acknowledged ones";
 inline constexpr std::string_view program_is_older = "this program is older than its cluster";
 inline constexpr std::string_view no_majority_agrees = "no majority of the members has had the same replies";
+inline constexpr std::string_view replies_are_disputed = "this node's replies differ from those of";
 
 /// See `node_view::holds_writes`.
 inline constexpr std::string_view restore_is_unshared =
@@ -30,12 +32,13 @@ inline std::runtime_error differing_replies_error(log_index after, log_index las
       in_entries(replies_differ, after, last) +
       ". If this program has changed apply, start the previous one, which finds all its data. Then raise "
       "node_options.version in the new one, and keep the old behaviour while context.version is lower. "
-      "If changed programs have outvoted this one, keep this directory: stop all nodes, and pass the result "
-      "of "
-      "load_directory to restore. Otherwise apply is not deterministic, as when it reads a clock. If only "
-      "this "
-      "node is wrong, start it with an empty directory. If no node can replay its log, restore in the same "
-      "way");
+      "If the other members still serve, they have every acknowledged write: start this node with their "
+      "program, "
+      "and if that stops too, with an empty directory. If all run one program, apply is not deterministic, "
+      "as when "
+      "it reads a clock. Only if no node can replay its log, stop all, and restore the result of "
+      "load_directory "
+      "that has the highest term and index, after clearing its problem");
 }
 
 inline std::runtime_error older_program_error(std::uint32_t program, std::uint32_t cluster) {
@@ -43,6 +46,15 @@ inline std::runtime_error older_program_error(std::uint32_t program, std::uint32
       "{0}: node_options.version is {1}, but the cluster has version {2}. Start a program of version "
       "{2} or later on the same directory",
       program_is_older, program, cluster));
+}
+
+inline std::runtime_error unloadable_snapshot_error(std::string_view sender, std::string_view error) {
+  return std::runtime_error(fmt::format("cannot load the snapshot that {0} has sent ({1}), so this node has "
+                                        "kept its log. If {0} runs a program "
+                                        "that saves a new format before context.version has risen, start "
+                                        "that program here too, or transfer the "
+                                        "leadership to a member that runs this one",
+                                        sender, error));
 }
 
 /// Appends a problem to those of a status, unless it is empty.
@@ -59,12 +71,12 @@ inline node_status without_indexes(node_status status) {
 }
 
 /// Returns the last status of a node that stops.
-inline node_status stopped(node_status status, std::string reason) {
+inline node_status stopped(node_status status, std::string_view reason) {
   status.phase = node_phase::stopped;
   status.leader.clear();
   for (auto& [name, member] : status.members)
     member.is_reachable = false;
-  status.problem = std::move(reason);
+  status.problem = printable(reason, reason.size());
   return status;
 }
 
@@ -74,7 +86,7 @@ std::optional<std::string> failure_of(std::string_view prefix, const auto& call)
   call();
   return std::nullopt;
 } catch (const std::exception& error) {
-  return fmt::format("{}{:.1000}", prefix, error.what());
+  return fmt::format("{}{}", prefix, printable(error.what(), 1'000));
 } catch (...) {
   return fmt::format("{}an unknown exception", prefix);
 }

@@ -37,6 +37,7 @@ supervisor::behavior_type supervisor::make_behavior() {
       [this](connections_changed& change) {
         node_.connections = std::move(change.table);
         note_lost_peers();
+        publish_programs();
         publish_conditions();
         publish_status();
       },
@@ -44,7 +45,12 @@ supervisor::behavior_type supervisor::make_behavior() {
       [this](members_changed& change) { on_members(change); },
       [this](const replies_changed& change) { on_replies(change); },
       [this](const join_request& join) { on_join_request(join); },
+      [this](const peer_started& peer) {
+        starts_[peer.id] = peer;
+        publish_programs();
+      },
       [this](node_removed) { on_removed(); },
+      [this](directory_refused refusal) { directory_.on_entries_lost(node_.name_of(refusal.witness)); },
       [this](const admin_calls& calls) {
         for (const auto& call : calls.list)
           on_admin_call(call);
@@ -91,8 +97,11 @@ void supervisor::on_message(replica_id from, const supervisor_message& message) 
         node_.health.reports[from] = report;
         lost_peers_.erase(from);
         health_.on_report(from, report, std::ranges::count(log_.voters, from) > 0, now());
+        if (node_.replies.is_waiting)
+          pass_to_applier(from, {{report.replies, report.witnesses.value}});
         propose_upgrades();
       },
+      [&](const computed_replies& replies) { pass_to_applier(from, replies); },
       [&](const cluster::clock_request& request) { send_to(from, clock_.respond(request, now())); },
       [&](const cluster::clock_response& response) {
         const bool was_settled = clock_.is_synchronized();
@@ -108,7 +117,7 @@ void supervisor::on_message(replica_id from, const supervisor_message& message) 
       [&](const transfer_declined& response) { transfers_.on_declined(response, now()); },
       [&](const entries_lost&) {
         if (from == node_.raft.leader)
-          directory_.on_entries_lost();
+          directory_.on_entries_lost(node_.name_of(from));
       }};
   std::visit(handlers, message);
 }
@@ -243,6 +252,8 @@ void supervisor::publish_conditions() {
   if (conditions.conflict.empty() && !conditions.is_replay_compared && node_.has_started() &&
       node_.raft.leader != no_replica)
     conditions.conflict = replay_is_not_compared;
+  if (!node_.replies.dissenters.empty())
+    conditions.conflict = describe_dispute(node_);
   conditions.quorum -= std::min(conditions.quorum, silent);
   if (const auto origin = clock_.take_origin(now()))
     send(actors_->raft, set_log_clock{origin->count()});
@@ -254,19 +265,48 @@ void supervisor::publish_conditions() {
 /// A new version is proposed before the writes that have waited for the comparison.
 void supervisor::on_replies(const replies_changed& change) {
   const auto before = std::exchange(node_.replies, change);
-  if (change.version != before.version && before.report.replay_end) // a replay is no news
+  const auto &report = change.vote.report, &earlier = before.vote.report;
+  if (change.version != before.version && earlier.replay_end) // a replay is no news
     host_.log(log_level::info, fmt::format("the cluster's version has risen to {}", change.version));
   propose_upgrades();
-  if (change.report.hashes.mark != before.report.hashes.mark ||
-      change.report.replay_end != before.report.replay_end ||
-      change.report.is_compared() != before.report.is_compared() || change.version != before.version)
+  if (report.hashes.mark != earlier.hashes.mark || report.replay_end != earlier.replay_end ||
+      report.is_compared() != earlier.is_compared() || change.version != before.version ||
+      change.dissenters != before.dissenters)
     send(actors_->raft, progress_request{false}); // leads to a report, the conditions and the status
+}
+
+/// An applier that hangs gets nothing, or its mailbox would grow. Questions are repeated.
+void supervisor::pass_to_applier(replica_id from, computed_replies message) {
+  if (stuck_ticks_ < 2)
+    send(actors_->applier, peer_replies{from, std::move(message)});
+}
+
+void supervisor::publish_programs() {
+  std::vector<peer_program> programs;
+  std::erase_if(starts_, [this](const auto& peer) { return node_.members.has_left(peer.first); });
+  for (const auto& [id, start] : starts_) {
+    const auto reaches = [id](const peer_state& peer) { return peer.reached && peer.reached->id == id; };
+    programs.push_back({id, start.session, start.program == node_.identity.program,
+                        std::ranges::any_of(node_.connections.peers, reaches)});
+  }
+  if (programs != programs_)
+    send(actors_->applier, programs_changed{programs_ = std::move(programs)});
+}
+
+bool supervisor::has_one_program() const {
+  return std::ranges::all_of(log_.voters, [this](replica_id voter) {
+    const auto found = std::ranges::find(programs_, voter, &peer_program::id);
+    const auto* const member = node_.members.find_any(voter); // it may have started without announcing that
+    return voter == node_.self ||
+           (found != programs_.end() && found->is_same && member && member->session == found->session);
+  });
 }
 
 member_report supervisor::with_upgrade_state(member_report report) const {
   report.program_version = node_.identity.version;
   report.cluster_version = node_.replies.version;
-  report.replies = node_.replies.report;
+  report.replies = node_.replies.vote.report;
+  report.witnesses = {node_.replies.vote.witnesses};
   return report;
 }
 
@@ -287,7 +327,7 @@ member_reports supervisor::recent_reports() const {
 /// While nothing can commit, as with full disks, no record can either. The writes have then ended, so the
 /// reports can be compared directly.
 bool supervisor::is_replay_compared() const {
-  const auto& own = node_.replies.report;
+  const auto& own = node_.replies.vote.report;
   return own.is_compared() ||
          (!can_commit_ && !own.abstains && members_term_ == node_.raft.term &&
           node_.health.applied >= log_.commit && has_majority(own.hashes, recent_reports(), log_.voters));
@@ -296,7 +336,7 @@ bool supervisor::is_replay_compared() const {
 void supervisor::propose_upgrades() {
   if (!node_.leads() || !can_commit_)
     return;
-  if (const auto entry = upgrades_.poll(recent_reports(), node_.members, log_, now()))
+  if (const auto entry = upgrades_.poll(recent_reports(), node_.members, log_, now(), has_one_program()))
     send(actors_->router, propose_upgrade{*entry});
 }
 

@@ -49,6 +49,9 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
 
   // ---- upgrades
   void on_replies(const replies_changed& change);
+  void pass_to_applier(replica_id from, computed_replies message);
+  void publish_programs();
+  bool has_one_program() const;
   member_report with_upgrade_state(member_report report) const;
   void note_lost_peers();
   member_reports recent_reports() const;
@@ -94,7 +97,9 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   transfer_requests transfers_;
   snapshot_requests snapshots_;
   upgrade_planner upgrades_;
-  std::set<replica_id> lost_peers_; ///< since their last reports. Another program may run there now
+  std::map<replica_id, peer_started> starts_; ///< the last of each peer
+  std::vector<peer_program> programs_;        ///< as the applier has them
+  std::set<replica_id> lost_peers_;           ///< since their last reports. Another program may run there now
   std::optional<std::pair<replica_id, state_hash>> last_hash_; ///< sent again on a new connection
 };
 

@@ -82,6 +82,14 @@ std::optional<std::string> replicated_state::load_snapshot(const install_snapsho
   return error;
 }
 
+void replicated_state::load_parsed(raft::snapshot_ptr snapshot,
+                                   std::unique_ptr<raft::snapshot_reader> parsed) {
+  pending_.reset();
+  hashing_.reset();
+  load_ = {{std::move(snapshot)}, std::move(parsed), std::nullopt};
+  finish_load();
+}
+
 // ---- taking
 
 double replicated_state::snapshot_backlog() const {

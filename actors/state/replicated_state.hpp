@@ -52,6 +52,8 @@ class replicated_state {
   std::optional<std::string> load_chunk();
   /// Loads a snapshot in one step.
   std::optional<std::string> load_snapshot(const install_snapshot& message);
+  /// Replaces the state with a snapshot from the leader that `parsed` has read without an error.
+  void load_parsed(raft::snapshot_ptr snapshot, std::unique_ptr<raft::snapshot_reader> parsed);
   /// Null unless a snapshot is being loaded.
   const load_progress* loading() const { return load_ ? &load_->progress : nullptr; }
 

@@ -3,6 +3,7 @@
 
 #include "actors/actor_group.hpp"
 #include "actors/raft_helpers/commit_queue.hpp"
+#include "actors/rollback_witness.hpp"
 #include "server/actors/server_hooks.hpp"
 #include "server/actors/server_interfaces.hpp"
 #include "server/resp/running_script.hpp"
@@ -19,10 +20,11 @@ struct server_setup {
   cluster::peer_info self;
   std::vector<replica_id> initial_members; ///< sorted
   std::string session; ///< unique to this incarnation, and short, because every log entry contains it
-  // These three must outlive the actors.
+  // These four must outlive the actors.
   resp::client_sockets* sockets = nullptr;
   cluster::cluster_link* link = nullptr;
   storage* disk = nullptr;
+  rollback_witness* witness = nullptr; ///< null without a directory
   actors::host host;
   server_hooks hooks = {};
   std::shared_ptr<running_script> script = std::make_shared<running_script>();

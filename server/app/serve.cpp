@@ -153,6 +153,9 @@ class running_server {
   peer::tcp_transport transport_;
   disk::serving_node node_;
   const disk::log_identity& identity_ = node_.identity();
+  // The threads of the storage use these two.
+  std::optional<disk::posix_file_system> witness_files_;
+  std::optional<actors::rollback_witness> witness_; ///< absent unless there are peers
   any_storage storage_;
   std::jthread pruner_ = start_history_pruner(arguments_.data_dir, arguments_.retention, host_);
   restart_check restart_check_{arguments_, host_};
@@ -195,6 +198,10 @@ running_server::running_server(server_arguments args, disk::serving_node node, p
   });
   if (is_sharded(arguments_))
     transport_.enable_shards({.total_queue_bytes = queues.to_shards});
+  if (!arguments_.initial_cluster.empty())
+    witness_.emplace(witness_files_.emplace(arguments_.data_dir, disk::posix_file_system::access::unlocked),
+                     identity_.cluster_name, cluster::position_report{transport_.incarnation()},
+                     storage_.side_job_runner(), host_.fatal);
   auto& clients = client_actors_;
   // A node without a disk never has peers, and saves two thread switches per request.
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors();
@@ -262,6 +269,7 @@ actors::server_setup running_server::setup() {
           .sockets = &sockets_,
           .link = &transport_,
           .disk = &storage_.get(),
+          .witness = witness_ ? &*witness_ : nullptr,
           .host = std::move(host),
           .hooks = hooks(),
           .script = script_,
@@ -491,6 +499,8 @@ void running_server::shut_down() {
     consensus.run_jobs();
   } while (clients.runnable() + consensus.runnable() > 0);
   storage_.stop(host_);
+  if (witness_)
+    witness_->sync_now();
   storage_.mark_clean_shutdown(host_);
 }
 

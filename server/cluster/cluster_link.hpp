@@ -2,6 +2,7 @@
 // The interface between a server's peer network actor and its connections, which may be real or simulated.
 
 #include "protocol/cluster/bootstrap_messages.hpp"
+#include "protocol/cluster/position_report.hpp"
 #include "protocol/ports.hpp"
 #include "protocol/raft/step.hpp"
 #include "protocol/state_checksum.hpp"
@@ -67,9 +68,9 @@ struct id_superseded {
 };
 
 /// What a link reports. A Raft message has passed `validate_message`.
-using link_event =
-    std::variant<raft::received, from_peer, notice_received, peer_disconnected, rejoin_requested,
-                 id_superseded, bootstrap_requested, from_shard, shard_unreachable, raft::link_progress>;
+using link_event = std::variant<raft::received, from_peer, notice_received, peer_disconnected,
+                                rejoin_requested, id_superseded, bootstrap_requested, from_shard,
+                                shard_unreachable, raft::link_progress, position_received>;
 
 /// Carries messages between nodes. Messages to one peer may be lost, but not reordered. No function blocks.
 class cluster_link : public peer_link {
@@ -82,6 +83,8 @@ class cluster_link : public peer_link {
   /// Sends to all peers. Called once per second.
   /// @param checksum  not sent while its index is 0
   virtual void broadcast(const status_report& status, const state_checksum& checksum) = 0;
+  /// Sends to all peers, and from now on first on each new connection.
+  virtual void announce(const position_report& position) = 0;
   /// Answers the pending request of `requester`, if there is one.
   virtual void respond_to_rejoin(replica_id requester, const rejoin_response& response) = 0;
   /// Answers the pending request of `response.requester`, if there is one.

@@ -64,7 +64,8 @@ struct router_frame {
 struct acceptance {
   encoding::added<1, cluster::incarnation_id> incarnation = {}; ///< of the node that was dialed
   // Tag 2 is retired.
-  TROUPE_CODED_FIELDS("acceptance", 14, incarnation);
+  encoding::added<3, bool> reads_positions = {}; ///< that node can be sent a `position_report`
+  TROUPE_CODED_FIELDS("acceptance", 14, incarnation, reads_positions);
 };
 /// Rejects a `hello`. It is the last frame on the connection.
 struct rejection {
@@ -140,11 +141,12 @@ struct compressed_chunk {
   snapshot_chunk chunk;
   TROUPE_CODED_FIELDS("compressed_chunk", 27, chunk);
 };
-using frame = std::variant<introduction, raft_frame, router_frame, acceptance, rejection,
-                           cluster::status_report, cluster::record_request, cluster::record_response,
-                           peer_addresses, echo, state_checksum, rejoin_request, cluster::rejoin_response,
-                           superseded, bootstrap_hello, cluster::bootstrap_response, identify_request,
-                           compressed_chunk, shard_hello, identity_challenge, cluster::receipt>;
+using frame =
+    std::variant<introduction, raft_frame, router_frame, acceptance, rejection, cluster::status_report,
+                 cluster::record_request, cluster::record_response, peer_addresses, echo, state_checksum,
+                 rejoin_request, cluster::rejoin_response, superseded, bootstrap_hello,
+                 cluster::bootstrap_response, identify_request, compressed_chunk, shard_hello,
+                 identity_challenge, cluster::receipt, cluster::position_report>;
 
 /// Large enough for a log entry with the largest command.
 inline constexpr std::size_t max_frame_bytes = 64 << 20;

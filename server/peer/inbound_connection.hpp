@@ -328,7 +328,7 @@ class tcp_transport::inbound_connection : public net::framed_connection<inbound_
       // Also if it wants another node: this may be the only way to learn where the sender has moved.
       transport_.outbound_to(sender.id).on_hello(sender.name, address_, address_hint(sender));
       if (verify_receiver(sender))
-        send(acceptance{{transport_.incarnation_}});
+        send(acceptance{{transport_.incarnation_}, {true}});
     });
   }
   void on_handshake(const acceptance&) {
@@ -362,6 +362,9 @@ class tcp_transport::inbound_connection : public net::framed_connection<inbound_
   }
   void on_message(router_frame& received) {
     events_.emplace_back(cluster::from_peer{peer_id_, std::move(received.message)});
+  }
+  void on_message(cluster::position_report& position) {
+    events_.emplace_back(cluster::position_received{peer_id_, std::move(position)});
   }
   void on_message(cluster::status_report& notice) { on_notice(std::move(notice)); }
   void on_message(cluster::record_request& notice) { on_notice(notice); }

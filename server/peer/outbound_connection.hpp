@@ -72,6 +72,10 @@ class tcp_transport::outbound_connection final : public net::framed_connection<o
     ++queued_messages_;
     write();
   }
+  void send_position() {
+    if (is_open_ && reads_positions_ && transport_.position_)
+      send(*transport_.position_);
+  }
   /// Sends an echo, or replaces the connection if it has gone silent. Call once per second.
   void probe() {
     const auto now = steady_now();
@@ -129,6 +133,7 @@ class tcp_transport::outbound_connection final : public net::framed_connection<o
   void on_connected(const candidate& reached, const acceptance& reply,
                     std::unique_ptr<net::stream> established) override {
     receiver_incarnation_ = reply.incarnation.value;
+    reads_positions_ = reply.reads_positions.value;
     boost::system::error_code ignored; // the first read reports it
     last_endpoint_ = net::format_endpoint(established->socket().remote_endpoint(ignored));
     if (reached.kind == address_kind::hint)
@@ -144,6 +149,7 @@ class tcp_transport::outbound_connection final : public net::framed_connection<o
     logged_errors_.clear();
     send(acceptance{});
     monitor_.on_connected();
+    send_position();
     transport_.gossip_addresses();
     read();
   }
@@ -249,6 +255,7 @@ class tcp_transport::outbound_connection final : public net::framed_connection<o
   connector connector_;
   std::string last_endpoint_;
   cluster::incarnation_id receiver_incarnation_ = 0; ///< of the process at that endpoint
+  bool reads_positions_ = false;                     ///< likewise
   std::uint64_t queued_messages_ = 0, writing_messages_ = 0;
   cluster::traffic_stats traffic_;
   cluster::connection_monitor monitor_;

@@ -319,6 +319,12 @@ void tcp_transport::broadcast(const cluster::status_report& status, const state_
   gossip_addresses();
 }
 
+void tcp_transport::announce(const cluster::position_report& position) {
+  position_ = position;
+  for (const auto& [id, outbound] : outbound_)
+    outbound->send_position();
+}
+
 void tcp_transport::send(replica_id to, cluster::notice notice) {
   std::visit(
       [this, to]<class Notice>(Notice& payload) {

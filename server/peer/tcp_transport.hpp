@@ -93,6 +93,7 @@ class tcp_transport : public cluster::cluster_link {
   void send(replica_id to, cluster::notice notice) override;
   void send(cluster::to_shard envelope) override;
   void broadcast(const cluster::status_report& status, const state_checksum& checksum) override;
+  void announce(const cluster::position_report& position) override;
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& members) override;
@@ -174,6 +175,7 @@ class tcp_transport : public cluster::cluster_link {
     std::string reason;
   };
   std::map<replica_id, refused_process> refused_;
+  std::optional<cluster::position_report> position_; ///< the last that was announced
   search_phase search_ = search_phase::listed_addresses;
   host_port advertised_;
   asio::ssl::context* tls_;

@@ -17,15 +17,15 @@ constexpr duration repair_poll_interval = 100ms;
 
 struct directory_copy {
   replica_id node, member;
-  log_index last_index; ///< the copy has no later entry
+  cluster::stored_position position; ///< the copy has no later term or entry
   virtual_disk files;
 };
 
-/// The leader notices a rollback only if the follower has lost entries that it acknowledged to that leader.
-bool is_detectable(const server_cluster& cluster, replica_id leader, const directory_copy& copy) {
+/// Even without witnesses, the leader notices that a follower has lost entries that it has acknowledged.
+bool leader_notices(const server_cluster& cluster, replica_id leader, const directory_copy& copy) {
   return cluster.member_of(copy.node) == copy.member &&
          std::ranges::any_of(cluster.core(leader).as_leader()->followers, [&](const auto& peer) {
-           return peer.id == copy.member && peer.match > copy.last_index;
+           return peer.id == copy.member && peer.match > copy.position.index;
          });
 }
 
@@ -207,14 +207,20 @@ task server_nodes::roll_back(const fault& spec) {
   // A copy in which the node is the only voter would elect itself before any peer could notice the rollback.
   for (const auto node : nodes)
     if (cluster_.running(node) && cluster_.state(node).configuration().voters.size() > 1)
-      copies.push_back(
-          {node, cluster_.member_of(node), cluster_.core(node).log().last_index(), cluster_.copy_disk(node)});
+      copies.push_back({node,
+                        cluster_.member_of(node),
+                        {cluster_.core(node).term(), cluster_.core(node).log().last_index()},
+                        cluster_.copy_disk(node)});
   co_await delay(cluster_, spec.length);
   while (!is_quiet())
     co_await delay(cluster_, repair_poll_interval);
   const auto leader = *cluster_.leader();
-  const auto copy =
-      std::ranges::find_if(copies, [&](const auto& any) { return is_detectable(cluster_, leader, any); });
+  const bool needs_witnesses = spec.number % 2 == 0;
+  const auto copy = std::ranges::find_if(copies, [&](const directory_copy& any) {
+    return needs_witnesses ? cluster_.member_of(any.node) == any.member &&
+                                 cluster_.secure_witnesses(any.node, any.position)
+                           : leader_notices(cluster_, leader, any);
+  });
   if (copy == copies.end())
     co_return log_(fmt::format("f{} is skipped", spec.number));
   const auto node = copy->node;
@@ -223,6 +229,10 @@ task server_nodes::roll_back(const fault& spec) {
   needs_quiet_ = true;
   cluster_.crash(node);
   cluster_.restore_disk(node, std::move(copy->files));
+  if (needs_witnesses) { // a new leader does not know what the node has acknowledged
+    cluster_.crash(leader);
+    cluster_.start(leader);
+  }
   cluster_.start(node);
   // A snapshot from the leader can also repair the node before the loss is noticed.
   while (!cluster_.has_full_membership() || cluster_.core(node).stored_index() < lost_index)

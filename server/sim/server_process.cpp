@@ -64,13 +64,19 @@ actors::server_setup server_process::make_setup() {
   const auto on_socket_event = [this](resp::socket_event event) {
     server_->receive(std::vector<resp::socket_event>{std::move(event)});
   };
+  auto& log = cluster_.open_log(node_, identity.cluster_name);
+  if (machine_.has_list && !serving_->is_new())
+    witness_.emplace(
+        disk(), identity.cluster_name, cluster::position_report{stable_hash(session_, 0)},
+        [](const auto& job) { job(); }, cluster_.make_host(node_).fatal);
   actors::server_setup setup{
       .self = {identity.self, machine_.name, {}},
       .initial_members = identity.cluster,
       .session = session_,
       .sockets = &cluster_.sockets_.listen(node_.id, on_socket_event),
       .link = &link_,
-      .disk = &cluster_.open_log(node_, identity.cluster_name),
+      .disk = &log,
+      .witness = witness_ ? &*witness_ : nullptr,
       .host = actors::with_clock_lag(cluster_.make_host(node_), disk()),
       .hooks = make_hooks(),
       .clients = {.name = machine_.name, .peer_port = site::peer_port, .is_durable = true},

@@ -21,6 +21,10 @@ class server_process final : public node_process {
   std::uint64_t checksum() const override;
   void read_queued_input() override;
   void on_idle() override;
+  void on_shut_down() override {
+    if (witness_)
+      witness_->sync_now();
+  }
 
   /// Adds the current state to the history. Precondition: the actors are running.
   void sample_checksum();
@@ -60,6 +64,7 @@ class server_process final : public node_process {
                          node_.id,        cluster_.settings_.memory_faults,
                          machine_.memory, [this] { return data_bytes(); }};
   virtual_link link_;
+  std::optional<actors::rollback_witness> witness_;
   std::optional<actors::server> server_;
   std::optional<disk::lifecycle> lifecycle_;
   std::optional<disk::serving_node> serving_;

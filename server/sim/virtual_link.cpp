@@ -36,6 +36,8 @@ std::optional<cluster::link_event> event_of(peer::frame message, replica_id send
           return raft::received{sender, std::move(payload.message)};
         else if constexpr (std::is_same_v<Frame, peer::router_frame>)
           return cluster::from_peer{sender, std::move(payload.message)};
+        else if constexpr (std::is_same_v<Frame, cluster::position_report>)
+          return cluster::position_received{sender, std::move(payload)};
         else if constexpr (std::is_constructible_v<cluster::notice, Frame>)
           return cluster::notice_received{sender, address, std::move(payload)};
         else
@@ -102,6 +104,12 @@ void virtual_link::transmit(replica_id node, Frame message) {
   const auto path = connect(node);
   const auto size = bytes.size();
   auto& ends = ends_with(node);
+  if (position_ && !std::exchange(ends.has_position, true) &&
+      !std::is_same_v<Frame, cluster::position_report>) {
+    transmit(node, *position_);
+    if (!ends.outbound) // that has broken the connection
+      return;
+  }
   ends.monitor.on_queued(size);
   if (const auto* const raft = std::get_if<peer::raft_frame>(&whole))
     ends.monitor.on_raft_message(raft->message);
@@ -121,7 +129,8 @@ void virtual_link::send_piece(const route& path, send_queue::position sent, bool
     disconnect(path.to);
 }
 
-/// The last piece of a frame carries all its bytes, and meets the faults of the link.
+/// The last piece of a frame carries all its bytes, and meets the faults of the link. A position report has
+/// no jitter of its own, like an echo: it accompanies other frames, and would hold them up.
 void virtual_link::send_last_piece(const route& path, send_queue::position sent, std::string_view type,
                                    std::string_view bytes) {
   const auto deliver = [&connections = connections_, path, sent](const std::string& data) {
@@ -132,10 +141,14 @@ void virtual_link::send_last_piece(const route& path, send_queue::position sent,
     }
   };
   auto& outbound = connection(node_, path.to);
-  if (!connections_.network.send(outbound.data, type, bytes, deliver))
+  if (type == cluster::position_report::type_name) {
+    if (!connections_.network.send_unrecorded(outbound.data, std::bind_front(deliver, std::string(bytes))))
+      disconnect(path.to);
+  } else if (!connections_.network.send(outbound.data, type, bytes, deliver)) {
     disconnect(path.to);
-  else if (!std::exchange(outbound.is_established, true))
+  } else if (!std::exchange(outbound.is_established, true)) {
     ++outbound.generation;
+  }
 }
 
 void virtual_link::send(replica_id to, peer_message message) {
@@ -180,6 +193,14 @@ void virtual_link::broadcast(const cluster::status_report& status, const state_c
   for (auto& [node, ends] : ends_)
     if (ends.outbound && cluster_.is_alive(node_))
       probe(node, ends);
+}
+
+void virtual_link::announce(const cluster::position_report& position) {
+  position_ = position;
+  for (auto& [node, ends] : ends_)
+    ends.has_position = false;
+  for (const auto& peer : peers_)
+    transmit(cluster_.node_of(peer.id), position);
 }
 
 /// Sends an echo, or replaces the connection if nothing comes back on it.
@@ -385,6 +406,7 @@ virtual_link::route virtual_link::connect(replica_id to) {
 /// Closes this node's end, and drops the frames that wait there.
 void virtual_link::close(replica_id to) {
   ends_with(to).outbound.reset();
+  ends_with(to).has_position = false;
   ends_with(to).queue.clear();
   if (std::exchange(connection(node_, to).data.is_silent, false))
     connections_.silence_ended_at = cluster_.now();

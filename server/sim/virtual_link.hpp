@@ -70,6 +70,7 @@ class virtual_link final : public cluster::cluster_link {
   void send(replica_id to, cluster::notice notice) override;
   void send(cluster::to_shard envelope) override { callbacks_.send_to_shard(std::move(envelope)); }
   void broadcast(const cluster::status_report& status, const state_checksum& checksum) override;
+  void announce(const cluster::position_report& position) override;
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& peers) override;
@@ -112,6 +113,7 @@ class virtual_link final : public cluster::cluster_link {
     cluster::connection_monitor monitor;
     send_queue queue;
     std::optional<route> outbound; ///< empty while that connection is closed
+    bool has_position = false;     ///< that connection has carried a `position_report`
     std::uint64_t inbound_dial = 0, read_offset = 0;
   };
 
@@ -146,6 +148,7 @@ class virtual_link final : public cluster::cluster_link {
   std::map<replica_id, cluster::identity_guard> guards_; ///< by member
   std::map<cluster::incarnation_id, instant> heard_at_;
   std::vector<cluster::peer_info> peers_;
+  std::optional<cluster::position_report> position_;          ///< the last that was announced
   std::map<cluster::directory_id, replica_id> bootstrapping_; ///< the nodes that have sent requests
   std::map<replica_id, replica_id> rejoining_;                ///< likewise, by their old ids
   replica_id last_id_{0};                                     ///< the highest id in any list of peers

@@ -18,6 +18,7 @@ enum class queue_program {
 /// VERSION    returns `context.version`
 /// SERIAL     returns a number that never repeats, which is a bug
 /// ECHO n     returns so many bytes
+/// THROW text throws it
 class job_queue : public small_state_machine<job_queue> {
  public:
   explicit job_queue(queue_program program) : program_(program) {}
@@ -34,6 +35,8 @@ class job_queue : public small_state_machine<job_queue> {
       return std::to_string(context.version);
     if (cmd[0] == "SERIAL")
       return std::to_string(++serial);
+    if (cmd[0] == "THROW")
+      throw std::runtime_error(std::string(cmd[1]));
     if (cmd[0] == "ECHO")
       return std::string(std::stoull(std::string(cmd[1])), 'x');
     if (cmd[1].empty() && (is_strict_ || program_ == queue_program::mistaken))

@@ -123,7 +123,8 @@ TEST_CASE_FIXTURE(node_fixture, "node: the loss or the damage of any file is ref
   for (const auto& file : files::directory_iterator(directory / "intact")) {
     const auto name = file.path().filename().string();
     CAPTURE(name);
-    if (file.file_size() == 0 || name == "lock" || name == "clean-shutdown")
+    const bool has_slots = name == "replies" || name == "peer-positions"; // a power cut can tear those
+    if (file.file_size() == 0 || name == "lock" || name == "clean-shutdown" || has_slots)
       continue;
     ++count;
     for (const bool is_lost : {true, false}) {

@@ -69,7 +69,7 @@ TEST_CASE_FIXTURE(queue_nodes, "node upgrade: a changed apply stops a lone node,
   CHECK(load_directory(directory / "a", "test", job_queue::factory(original)).problem.empty());
 
   REQUIRE(run(0, original).submit({"SERIAL"}).get().outcome == outcome::ok);
-  CHECK(refusal_of(run(0, original)).c_str() == Contains("pass the result of load_directory to restore"));
+  CHECK(refusal_of(run(0, original)).c_str() == Contains("restore the result of load_directory"));
   stop_all();
   auto loaded = load_directory(directory / "a", "test", job_queue::factory(original));
   CHECK(loaded.problem.c_str() == mismatch);
@@ -81,6 +81,39 @@ TEST_CASE_FIXTURE(queue_nodes, "node upgrade: a changed apply stops a lone node,
   loaded.problem.clear();
   restore(options_for(0, original, 1), std::move(loaded));
   CHECK(run(0, original).submit({"COUNT"}).get().value == "1");
+}
+
+TEST_CASE_FIXTURE(queue_nodes,
+                  "node upgrade: a changed apply stops a lone node that was killed after an ok") {
+  members = 1;
+  REQUIRE(run(0, original).submit({"PUSH", ""}).get().value == "1");
+  std::filesystem::copy(directory / "a", directory / "killed");
+  stop_all();
+  std::filesystem::remove_all(directory / "a");
+  std::filesystem::rename(directory / "killed", directory / "a");
+  CHECK(refusal_of(run(0, mistaken, 2)).c_str() == mismatch);
+  CHECK(run(0, original).submit({"COUNT"}).get().value == "1");
+}
+
+TEST_CASE_FIXTURE(queue_nodes, "node upgrade: two voters whose programs differ give no ok for a tie") {
+  members = 2;
+  run_all(original);
+  REQUIRE(execute(0, {"PUSH", "job"}) == "1");
+  adjust = [](node_options& options) { options.program = "changed"; };
+  REQUIRE(run(1, mistaken).wait_until_ready());
+  auto write = nodes[0]->submit({"PUSH", ""});
+  await_problem(0, "replies differ from those of b");
+  CHECK(write.wait_for(std::chrono::seconds(0)) == std::future_status::timeout);
+  adjust = nullptr;
+  run(1, original);
+  CHECK(write.get().value == "2");
+}
+
+TEST_CASE_FIXTURE(queue_nodes, "node: the control characters of an exception stay text in the status") {
+  members = 1;
+  const auto [answer, text] = run(0, original).submit({"THROW", "one\n\x1b[31mtwo"}).get();
+  for (const auto& shown : {text, nodes[0]->status().problem})
+    CHECK(shown.c_str() == Contains(R"(one\n\x1b[31mtwo)"));
 }
 
 TEST_CASE_FIXTURE(queue_nodes, "node upgrade: under load, with a way back, and without a failed write") {

@@ -53,6 +53,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/sustained_load.cpp
     chaos/troubled_member.cpp
     chaos/upgrades.cpp
+    chaos/mistakes.cpp
   PUBLIC troupe_course troupe_history troupe_node_runtime troupe_raft_invariants)
 target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${troupe_version}")
 

@@ -33,6 +33,9 @@ class node_cluster final : public networked_cluster {
   /// the option `previous` if it is set, the option `make_state`, and those of `restart`.
   void install(replica_id id, std::size_t program);
   const replay::program& program_of(replica_id id) const { return programs_[machines_.at(id.value).program]; }
+  std::size_t installed(replica_id id) const { return machines_.at(id.value).program; }
+  /// From now on a node may stop because its replies differ, and a crash spares its notes of them.
+  void expect_mistaken_program() { expects_mistake_ = true; }
   /// The version according to the committed log.
   std::uint32_t cluster_version() const;
   /// Sets a callback for each node that stops because its program is too old. It may use the cluster.
@@ -160,6 +163,7 @@ class node_cluster final : public networked_cluster {
   std::function<void(replica_id)> on_refusal_;
   std::vector<backup_call> backups_;
   bool is_restored_;
+  bool expects_mistake_ = false;
   std::uint32_t first_version_ = 1; ///< of the cluster
   std::vector<installed_program> programs_;
   std::size_t latest_program_ = 0;            ///< that has been installed

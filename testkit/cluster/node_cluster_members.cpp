@@ -31,6 +31,7 @@ actors::node_identity node_cluster::identity_of(replica_id id) const {
     listed[machines_[other.value].name] = other;
   actors::node_identity identity{std::string(application), machines_[id.value].name, {}};
   identity.version = program_of(id).version;
+  identity.program = machines_[id.value].program + 1;
   listed[identity.name] = id;
   for (const auto& [name, other] : listed)
     identity.listed.push_back({name, address_of(other)});
@@ -68,6 +69,8 @@ bool node_cluster::on_fatal(virtual_node& node, const std::string& reason) {
     return has_left(node.id);
   if (reason.find(actors::program_is_older) != reason.npos)
     return on_older_program(node.id);
+  if (reason.find(actors::replies_differ) != reason.npos)
+    return expects_mistake_;
   if (reason.find("lacks entries that this node had acknowledged") != reason.npos)
     return has_lost_storage(node.member);
   // Without a log, a node cannot wait for space.

@@ -15,6 +15,8 @@ node_cluster::simulated_node::simulated_node(node_cluster& cluster, virtual_node
 
 node_cluster::simulated_node::~simulated_node() {
   const bool has_power = !host_.storage.disk->is_interrupted();
+  if (cluster_.expects_mistake_)
+    host_.storage.disk->write_back(std::string(actors::reply_notes::type_name));
   for (const auto& end : ends_)
     if (const auto open = end.lock())
       open->close(has_power);

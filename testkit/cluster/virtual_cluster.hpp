@@ -176,6 +176,9 @@ class virtual_cluster {
   /// Replaces the directory with an older copy. Throws unless the node is down, and if the copy is damaged or
   /// that of another member.
   void restore_disk(replica_id id, virtual_disk copy);
+  /// Whether every other machine remembers that this one has stored more than the copy has. If so, that
+  /// memory is made durable.
+  bool secure_witnesses(replica_id id, cluster::stored_position copy);
 
   // ---- clocks
 

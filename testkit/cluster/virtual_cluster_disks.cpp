@@ -1,6 +1,7 @@
 // The storage of a virtual cluster: disks, their faults and their latency.
 
 #include "actors/disk/metadata_file.hpp"
+#include "actors/rollback_witness.hpp"
 #include "testkit/cluster/checkers/recovery_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
@@ -106,6 +107,22 @@ void virtual_cluster::restore_disk(replica_id id, virtual_disk copy) {
   trace_fault(id, "its disk is replaced with an older copy");
   node.storage.disk.emplace(std::move(copy));
   node.storage.durable.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
+}
+
+bool virtual_cluster::secure_witnesses(replica_id id, cluster::stored_position copy) {
+  check_durable();
+  const std::string name(actors::peer_positions::type_name);
+  const auto is_witness = [&](virtual_node& other) {
+    return other.id == id ||
+           std::ranges::any_of(
+               disk::slot_file::read<actors::peer_positions>(*other.storage.disk, name).peers,
+               [&](const auto& peer) { return peer.id == member_of(id) && !copy.reaches(peer.synced); });
+  };
+  if (!std::ranges::all_of(nodes_, is_witness))
+    return false;
+  for (auto& node : nodes_)
+    node.storage.disk->write_back(name);
+  return true;
 }
 
 // ---- disk faults

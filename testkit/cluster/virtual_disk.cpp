@@ -74,6 +74,13 @@ void virtual_disk::end_process() {
   failed_ && !interrupted_ && rng_.bernoulli(0.5) ? reset_after_exit() : lose_power();
 }
 
+void virtual_disk::write_back(const std::string& name) {
+  if (const auto found = entries_.find(name); found != entries_.end()) {
+    found->second->unsynced.clear();
+    found->second->durable = found->second->content;
+  }
+}
+
 bool virtual_disk::has_volatile_data() const {
   return entries_ != durable_entries_ || std::ranges::any_of(entries_, [](const auto& entry) {
            return entry.second->content != entry.second->durable;

@@ -44,6 +44,8 @@ class virtual_disk : public disk::file_system {
   /// Simulates the end of the process that uses the disk. That is a power loss, except after half of the
   /// injected errors: the process has then exited by itself, and the machine keeps its cache.
   void end_process();
+  /// Makes the contents of a file durable, if it exists, as if the system had written them back by itself.
+  void write_back(const std::string& name);
   /// Whether a power loss could change what reads return.
   bool has_volatile_data() const;
 

@@ -23,6 +23,8 @@ class backup_producer {
   /// Whether `advance` would do more than wait.
   bool is_ready() const { return sink_->has_room() || has_failed(); }
   bool has_failed() const { return sink_->has_failed(); }
+  /// Otherwise the next `advance` takes the state as it is then.
+  bool has_view() const { return view_ && !view_->is_abandoned(); }
   /// Call before the state is replaced. The backup then begins again, with the later state.
   void drop_view() { view_.reset(); }
 

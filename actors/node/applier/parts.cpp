@@ -43,7 +43,34 @@ void applier::begin_load(const install_snapshot& message) {
     backup_->drop_view();
   hash_.reset();
   is_load_from_leader_ = message.is_from_leader;
-  progress_.begin_load(message);
+  if (!offered_ || offered_->offer.staged.data != message.snapshot->data)
+    return progress_.begin_load(message);
+  progress_.load_parsed(message.snapshot, std::move(offered_->reader));
+  offered_.reset();
+  on_snapshot_loaded();
+  publish_progress();
+}
+
+/// The directory is still as it was if this throws. The reader is kept, so the snapshot is parsed only once.
+void applier::check_offered_part() {
+  auto& [offer, reader, offset, is_accepted] = *offered_;
+  const auto& data = *offer.staged.data;
+  const auto chunk =
+      data.size() == 0 ? "" : data.read_some(offset, 2 * settings_.snapshots.snapshot_chunk_bytes);
+  offset += chunk.size();
+  is_accepted = offset == data.size();
+  std::optional<std::string> error;
+  const auto failure = failure_of("", [&] {
+    if (!reader)
+      reader = state_->make_snapshot_reader();
+    error = reader->read(chunk, is_accepted);
+  });
+  if (failure && failure->starts_with(program_is_older))
+    throw std::runtime_error(*failure);
+  if (failure || error)
+    throw unloadable_snapshot_error(offer.sender, failure ? *failure : *error);
+  if (is_accepted)
+    send(actors_->raft, snapshot_accepted{offer.staged});
 }
 
 void applier::load_part() {
@@ -61,6 +88,10 @@ void applier::on_snapshot_loaded() {
   first_entry_since_ = now();
   has_new_members_ = true;
   replay_.on_snapshot(progress_.applied(), state_->replies().hashes(), is_load_from_leader_);
+  quorum_.on_snapshot(state_->replies().hashes());
+  quorum_.on_members(state_->members());
+  held_writes_.clear();
+  run_held_reads_again();
   report_snapshot(false, false);
   report_session(true);
   answer_executed_writes();
@@ -94,6 +125,8 @@ void applier::begin_snapshot_if_due() {
     progress_.begin_snapshot(0);
   else
     progress_.maybe_begin_snapshot();
+  if (progress_.is_snapshotting())
+    snapshot_write_ = state_->replies().hashes().last_write;
 }
 
 void applier::on_snapshot_written(const snapshot_written& response) {
@@ -121,7 +154,7 @@ void applier::report_snapshot(bool has_failed, bool is_out_of_space) {
     outcome.problem = "the last snapshot did not fit on the disk";
   else if (has_failed)
     outcome.problem = fmt::format("the state machine cannot load its own snapshot ({})",
-                                  progress_.verification_error().value());
+                                  printable(progress_.verification_error().value(), 1'000));
   if (std::exchange(has_snapshot_failed_, has_failed) || has_failed)
     send(actors_->supervisor, std::move(outcome));
 }

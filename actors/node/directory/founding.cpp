@@ -19,9 +19,13 @@ namespace {
   throw disk::disk_error(fmt::format("{}: {}", path, reason));
 }
 
-[[noreturn]] void throw_entries_lost(const disk::file_system& files) {
-  throw disk::log_damaged(files.path_of("") + ": lacks entries that this node had acknowledged, so it is an "
-                                              "older copy, or its disk does not keep what it has synced");
+[[noreturn]] void throw_entries_lost(const disk::file_system& files, const node_file& file) {
+  throw disk::log_damaged(fmt::format(
+      "{}: lacks entries that this node had acknowledged, so it is an older copy, or its disk does not keep "
+      "what "
+      "it has synced. If the other members can never form a majority, stop all nodes, and restore what "
+      "load_directory finds at {}",
+      files.path_of(""), file.witness.value.empty() ? "the leader" : file.witness.value));
 }
 
 node_file create_node_file(disk::file_system& files, const node_identity& identity) {
@@ -47,13 +51,18 @@ node_file open_node_file(disk::file_system& files, const node_identity& identity
   if (file.has_log && !disk::file_exists(files, disk::identity_name))
     disk::throw_missing(files, disk::identity_name, "this node has had a log");
   if (file.has_lost_entries.value)
-    throw_entries_lost(files);
+    throw_entries_lost(files, file);
   if (!file.has_log) // the previous process may have stopped before the file's name was durable
     disk::write_metadata(files, file);
   return file;
 }
 
 } // namespace
+
+reply_notes with_last_stop(reply_notes notes, const node_file& file) {
+  return file.last_stop.value.index > notes.reported.index ? reply_notes{file.last_stop.value}
+                                                           : std::move(notes);
+}
 
 void check_version(disk::file_system& files, const node_file& file) {
   if (file.version > node_file{}.version)
@@ -84,7 +93,7 @@ void founding::check_address() const {
     return;
   const auto& address =
       has_joined() ? file_.joined_at.value : outcome().founders.at(outcome().self.value).address;
-  if (address != identity_.self().address)
+  if (!is_same_host(address, identity_.self().address))
     refuse_directory(
         files_, fmt::format("belongs to {} at {}, not at {}. Use that address. Only if a majority of the "
                             "voters runs without this node can it move, with an empty directory",
@@ -166,15 +175,11 @@ disk::log_identity founding::log_identity() const {
   return identity;
 }
 
-void founding::on_entries_lost() {
+void founding::on_entries_lost(std::string_view witness) {
   file_.has_lost_entries = {true};
+  file_.witness = {std::string(witness)};
   disk::write_metadata(files_, file_);
-  throw_entries_lost(files_);
-}
-
-void founding::store_last_stop(const reply_checkpoint& checkpoint) {
-  if (std::exchange(file_.last_stop.value, checkpoint) != checkpoint)
-    disk::write_metadata(files_, file_);
+  throw_entries_lost(files_, file_);
 }
 
 void founding::on_log_created() {
@@ -190,7 +195,7 @@ std::string describe_node_error(const std::exception& error, const node_identity
       identity.listed.size() > 1
           ? "Stop the node if it runs, move what is left of the directory away, and start the node with an "
             "empty one. It then joins in place of its "
-            "former self, while a majority of the voters runs without it. Never start it on an older copy"
+            "former self, while a majority of the voters runs without it"
           : "Stop the node if it runs, and move what is left of the directory away. Then restore a backup, "
             "which loses the writes "
             "since then, or start with an empty directory and no state");

@@ -20,6 +20,7 @@ struct node_identity {
   std::vector<endpoint> listed; ///< its `initial_cluster`, sorted by name
   bool uses_tls = false;        ///< otherwise it dials only loopback addresses
   std::uint32_t version = 1;    ///< of its program
+  std::uint64_t program = 0;    ///< identifies that program and its version
 
   const endpoint& self() const { return *std::ranges::find(listed, name, &endpoint::name); }
 };
@@ -34,18 +35,22 @@ struct node_file {
   cluster::bootstrap_state bootstrap; ///< its outcome has the founders, also if this node has joined
   bool has_log = false;               ///< Raft may have used the directory, so a missing log has been lost
   encoding::added<1, std::string> joined_at = {}; ///< its address, unless it is a founder
-  encoding::added<2, bool> has_lost_entries = {}; ///< a leader has said so
+  encoding::added<2, bool> has_lost_entries = {}; ///< a member has said so
   /// `restore` has written it, or has begun to. It has finished once `has_log` is set.
   encoding::added<3, bool> is_restored = {};
-  encoding::added<4, reply_checkpoint> last_stop = {};
+  encoding::added<4, reply_checkpoint> last_stop = {}; ///< from before there were `reply_notes`
+  encoding::added<5, std::string> witness = {}; ///< the name of the member that has noticed lost entries
   TROUPE_FIELDS("node", version, application, name, bootstrap, has_log, joined_at, has_lost_entries,
-                is_restored, last_stop);
+                is_restored, last_stop, witness);
 
   bool is_restore_unfinished() const { return is_restored.value && !has_log; }
 };
 
 /// Whether `restore` has written a directory, and whether its table of members is known to record that.
 enum class restore_kind : unsigned char { none, recorded, unrecorded };
+
+/// Returns the notes, or the last stop that the file has if that is later.
+reply_notes with_last_stop(reply_notes notes, const node_file& file);
 
 /// @throws disk::disk_error unless this version can read the directory that has the file, and that is
 /// complete
@@ -90,15 +95,14 @@ class founding {
   bool has_joined() const { return !file_.joined_at.value.empty(); }
   restore_kind restore() const;
   disk::log_identity log_identity() const;
-  const reply_checkpoint& last_stop() const { return file_.last_stop.value; }
-  /// @throws disk::disk_error
-  void store_last_stop(const reply_checkpoint& checkpoint);
+  const node_file& file() const { return file_; }
   /// Call when the log exists, before Raft sends a message.
   /// @throws disk::disk_error
   void on_log_created();
   /// Marks the directory, so that it never votes again, and throws the error that each later start gets.
+  /// @param witness  the name of the member that has noticed the loss
   /// @throws disk::disk_error
-  [[noreturn]] void on_entries_lost();
+  [[noreturn]] void on_entries_lost(std::string_view witness);
 
  private:
   std::optional<std::size_t> position_of(const endpoint& contact) const;

@@ -1,6 +1,7 @@
 #include "actors/node/directory/stored_state.hpp"
 
 #include "actors/disk/metadata_file.hpp"
+#include "actors/disk/slot_file.hpp"
 #include "actors/node/applier/node_state.hpp"
 #include "actors/node/problems.hpp"
 #include "actors/state/replicated_state.hpp"
@@ -25,7 +26,9 @@ loaded_state load_stored_state(disk::file_system& files, std::string_view applic
   if (!file->has_log || !file->bootstrap.outcome)
     throw fail("the node has never been a member of a cluster, and has no state");
   auto stored = disk::recover_existing(files, file->bootstrap.outcome->self).state;
-  replay_check check(stored, file->last_stop.value);
+  replay_check check(
+      stored,
+      with_last_stop(disk::slot_file::read<reply_notes>(files, std::string(reply_notes::type_name)), *file));
 
   node_state state(make_state);
   state.set_founders(file->bootstrap.outcome->founders);

@@ -45,7 +45,11 @@ std::optional<frame> decode(std::string_view bytes, std::string& error) {
   encoding::reader in(bytes);
   std::optional<frame> decoded(std::in_place);
   encoding::serializer<frame>::read(in, *decoded);
-  error = in.is_at_end() ? problem_of(*decoded) : "it does not speak the protocol of troupe::node";
+  const auto* const node = std::get_if<for_node>(&*decoded);
+  const bool is_replicated = node != nullptr && std::holds_alternative<node_request>(node->message);
+  error = (is_replicated ? in.is_at_end() : encoding::skip_added_fields(in))
+              ? problem_of(*decoded)
+              : "it does not speak the protocol of troupe::node";
   if (!error.empty())
     decoded.reset();
   return decoded;

@@ -4,6 +4,7 @@
 
 #include "protocol/cluster/bootstrap_messages.hpp"
 #include "protocol/cluster/connection_monitor.hpp"
+#include "protocol/cluster/position_report.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/node_messages.hpp"
 
@@ -33,6 +34,16 @@ struct credentials {
   TROUPE_FIELDS("credentials", directory, id);
 };
 
+/// Returns the number by which a handshake tells a process from one on a copy of its directory. Its upper
+/// half says that the sender reads `position_report`, `computed_replies` and added fields.
+/// The first nodes with this `protocol_version` do not, so no added field could say that.
+constexpr session_id handshake_session(session_id session) {
+  return {std::uint64_t{0x5452'5036} << 32U | (session.value & UINT32_MAX)};
+}
+constexpr bool reads_additions(session_id in_handshake) {
+  return handshake_session(in_handshake) == in_handshake;
+}
+
 /// `hello` and `refusal` change only by added fields, so that any version can say why it refuses.
 struct hello {
   std::uint32_t version = protocol_version;
@@ -41,7 +52,7 @@ struct hello {
   endpoint sender;
   std::string receiver; ///< the name of the node that the sender has dialed
   encoding::added<1, frames::credentials> credentials;
-  encoding::added<2, session_id> session = {}; ///< tells the sender from a process on a copy of its directory
+  encoding::added<2, session_id> session = {}; ///< see `handshake_session`
   TROUPE_CODED_FIELDS("hello", 64, version, application, cluster, sender, receiver, credentials, session);
 };
 
@@ -91,7 +102,7 @@ struct bootstrap_reply {
 };
 
 using frame = std::variant<for_raft, for_node, hello, welcome, refusal, echo, cluster::receipt, for_founding,
-                           bootstrap_reply>;
+                           bootstrap_reply, cluster::position_report>;
 
 /// Appends the frame, with its length.
 void encode(std::string& out, const frame& message);

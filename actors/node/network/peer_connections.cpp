@@ -30,6 +30,21 @@ bool is_from(replica_id sender, const node_message& message) {
   return !opening || opening->node == sender;
 }
 
+/// Returns what a peer that reads no additions gets in place of the frame, which may be nothing. Returns
+/// nullopt if it can get the frame itself.
+std::optional<std::vector<frames::frame>> without_additions(const frames::frame& message) {
+  const auto* const node = std::get_if<frames::for_node>(&message);
+  if (std::holds_alternative<cluster::position_report>(message) ||
+      (node && std::holds_alternative<computed_replies>(node->message)))
+    return std::vector<frames::frame>();
+  const auto* const report = node ? std::get_if<member_report>(&node->message) : nullptr;
+  if (!report || report->witnesses.value.empty())
+    return std::nullopt;
+  auto plain = *report;
+  plain.witnesses = {};
+  return std::vector<frames::frame>{frames::for_node{plain}};
+}
+
 /// Sends against the flow of an inbound connection, whose other end may never read.
 void send_back(connection& link, const frames::frame& message) {
   if (link.queued_bytes() < frames::max_handshake_bytes)
@@ -78,9 +93,14 @@ void peer_connections::announce(std::string cluster_name, replica_id id) {
     if (to.inbound && !to.inbound_cluster.empty() && !is_in_cluster(to))
       close_inbound(to); // its next `hello` is refused
     else if (to.inbound)
-      to.inbound->send(frames::welcome{own_, session_});
+      to.inbound->send(frames::welcome{own_, frames::handshake_session(session_)});
     dial(to);
   }
+}
+
+void peer_connections::announce(const cluster::position_report& position) {
+  position_ = position;
+  send(no_replica, position);
 }
 
 void peer_connections::reconnect() {
@@ -107,6 +127,9 @@ void peer_connections::close() {
 bool peer_connections::send(peer& to, const frames::frame& message) {
   if (to.state != outbound_state::open || to.outbound->queued_bytes() > max_queued_bytes)
     return false;
+  if (!frames::reads_additions(to.receiver_session))
+    if (const auto instead = without_additions(message))
+      return std::ranges::all_of(*instead, [&to](const frames::frame& plain) { return send(to, plain); });
   if (const auto* const raft = std::get_if<frames::for_raft>(&message))
     to.monitor.on_raft_message(raft->message);
   to.monitor.on_queued(to.outbound->send(message));
@@ -140,6 +163,8 @@ void peer_connections::check() {
       fail(to, "it accepts the connection, but does not answer");
     else if (to.state == outbound_state::open && to.monitor.check_silence(now, peer_timeout))
       fail(to, "the connection is open, but nothing comes back");
+    else if (to.is_suppressed)
+      dial(to);
     else
       send(to, frames::echo{});
   }
@@ -191,8 +216,21 @@ connection_table peer_connections::table() const {
 void peer_connections::dial(peer& to) {
   if (is_closed_ || to.state != outbound_state::idle)
     return;
+  to.is_suppressed = is_alias(to);
+  if (to.is_suppressed)
+    return;
   to.state = outbound_state::dialing;
   host_.dial(to.endpoint, to.hints);
+}
+
+/// Whether this address has led to a node that this one reaches at the address that it gives itself. That
+/// node keeps only one connection from this one, so the two would keep replacing each other.
+bool peer_connections::is_alias(const peer& to) const {
+  return !to.inbound && std::ranges::any_of(peers_, [&](const peer& other) {
+    return other.endpoint.name == to.endpoint.name && other.inbound &&
+           other.sender.directory == to.receiver.directory && other.state != outbound_state::idle &&
+           (other.state != outbound_state::dialing || other.hints.failures == 0);
+  });
 }
 
 void peer_connections::on_dialed(const endpoint& other, connection_ptr established) {
@@ -207,7 +245,7 @@ void peer_connections::on_dialed(const endpoint& other, connection_ptr establish
                                   .sender = identity_.self(),
                                   .receiver = other.name,
                                   .credentials = {own_},
-                                  .session = {session_}});
+                                  .session = {frames::handshake_session(session_)}});
 }
 
 void peer_connections::on_dial_failed(const endpoint& other, std::string reason) {
@@ -257,6 +295,8 @@ void peer_connections::on_welcome(peer& to, const frames::welcome& welcome) {
   to.hints = {to.outbound->remote_host()};
   to.failure.clear();
   to.is_in_other_cluster = false;
+  if (position_)
+    send(to, *position_);
   report(to.receiver.id, peer_connected{to.receiver.id});
   listener_.on_peer_changed(to.endpoint);
 }
@@ -374,7 +414,7 @@ void peer_connections::admit(const frames::hello& hello, const connection_ptr& l
   from.idle_checks = 0;
   from.monitor.on_accepted();
   link->max_frame_bytes = frames::max_bytes;
-  link->send(frames::welcome{own_, session_});
+  link->send(frames::welcome{own_, frames::handshake_session(session_)});
   if (is_in_cluster(from)) // a joining node must be reachable under its address
     from.hints.last_host = link->remote_host();
   // A peer that has restarted waits neither for the backoff, nor for a connection to its last process to
@@ -405,6 +445,8 @@ void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> re
       messages.messages.push_back(std::move(node->message));
     else if (auto* const asked = std::get_if<frames::for_founding>(&*next))
       last_request = std::move(asked->request);
+    else if (auto* const position = std::get_if<cluster::position_report>(&*next))
+      events.list.emplace_back(cluster::position_received{id, std::move(*position)});
     else if (std::holds_alternative<frames::echo>(*next))
       send_back(*link, *next);
     else

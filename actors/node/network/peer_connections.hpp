@@ -98,6 +98,8 @@ class peer_connections {
   const node_members& members() const { return members_; }
   /// Tells all peers that this node has become a member.
   void announce(std::string cluster_name, replica_id id);
+  /// Sends this to all peers, and from now on first on each new connection.
+  void announce(const cluster::position_report& position);
   /// Discards all that this node has queued for its peers, and connects again.
   void reconnect();
   /// Closes all connections for good.
@@ -136,6 +138,7 @@ class peer_connections {
     bool is_wanted = false; ///< otherwise it is dialed only while it has an inbound connection
 
     outbound_state state = outbound_state::idle;
+    bool is_suppressed = false; ///< it was an alias when it was last to be dialed
     connection_ptr outbound{};
     frames::credentials receiver{}; ///< these two are from its `welcome`
     session_id receiver_session{};
@@ -161,6 +164,7 @@ class peer_connections {
   using handshake_list = std::list<pending_handshake>;
 
   void dial(peer& to);
+  bool is_alias(const peer& to) const;
   void fail(peer& to, std::string reason);
   static bool send(peer& to, const frames::frame& message);
   void on_outbound_frame(peer& to, frames::frame received);
@@ -192,8 +196,9 @@ class peer_connections {
   std::string cluster_;
   frames::credentials own_;
   session_id session_;
-  std::list<peer> peers_;     ///< only `check` erases any
-  handshake_list handshakes_; ///< oldest first
+  std::optional<cluster::position_report> position_; ///< the last that was announced
+  std::list<peer> peers_;                            ///< only `check` erases any
+  handshake_list handshakes_;                        ///< oldest first
   bool is_closed_ = false;
 };
 

@@ -4,6 +4,7 @@
 
 #include "actors/clock_lag.hpp"
 #include "actors/node/problems.hpp"
+#include "actors/node/process/program_id.hpp"
 #include "protocol/quote.hpp"
 
 #include <boost/asio/post.hpp>
@@ -47,7 +48,8 @@ bool has_transferee(const node_status& status, const std::string& name) {
 // ---- starting and stopping
 
 void node::process::start() try {
-  auto& [files, log_files, raft_thread, applier_thread, storage, monitor, sockets, runtime] = *parts_;
+  auto& [files, applier_files, witness_files, log_files, raft_thread, applier_thread, storage, monitor,
+         sockets, runtime] = *parts_;
   if (!options_.peer_certs.empty())
     certificates_.emplace(options_.peer_certs, options_.name, make_host().log);
   sockets.emplace(
@@ -56,6 +58,10 @@ void node::process::start() try {
                                        [this](const std::string& error) { on_shortage(error); }});
   disk::create_private_directories(options_.data);
   files.emplace(options_.data.string(), disk::posix_file_system::access::exclusive);
+  for (auto* const again : {&applier_files, &witness_files})
+    again->emplace(options_.data.string(), disk::posix_file_system::access::unlocked);
+  checked_.identity.program =
+      actors::program_id(options_.program, options_.version, *classifier_).value_or(random_number());
   if (!checked_.trace_path.empty() || options_.trace_buffer_bytes > 0)
     trace_.emplace(checked_, options_.trace_buffer_bytes, *classifier_, make_host().log);
   auto raft = actors::node_raft_options();
@@ -71,12 +77,15 @@ void node::process::start() try {
                                  .raft = raft,
                                  .snapshots = {.snapshot_after_bytes = options_.snapshot_after_bytes},
                                  .timeout = options_.timeout,
-                                 .max_call_time = options_.max_call_time},
+                                 .max_call_time = options_.max_call_time,
+                                 .applier_files = &*applier_files,
+                                 .witness_files = &*witness_files},
       *files, static_cast<actors::node_host&>(*this));
   sockets->serve(runtime->peers());
   runtime->start();
-  files->wait_in_shortages(
-      {[this](const std::string& error) { on_shortage(error); }, [this] { return wait_in_shortage(); }});
+  for (auto* const user : {&files, &applier_files, &witness_files})
+    (*user)->wait_in_shortages(
+        {[this](const std::string& error) { on_shortage(error); }, [this] { return wait_in_shortage(); }});
   for (auto* const thread : {&applier_thread, &raft_thread})
     thread->on_exception([this](const std::string& reason) { fail(reason); });
   if (certificates_)
@@ -96,7 +105,7 @@ actors::host node::process::make_host() {
 }
 
 void node::process::fail(const std::string& reason) {
-  asio::post(parts_->raft_thread.io(), [this, reason] { stop(reason, true); });
+  asio::post(parts_->raft_thread.io(), [this, text = printable(reason, reason.size())] { stop(text, true); });
 }
 
 actors::storage& node::process::open_log(const disk::log_identity& identity) {

@@ -61,7 +61,7 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
 
   /// What exists only while the node does. The order of the members is that of their dependencies.
   struct resources {
-    std::optional<disk::posix_file_system> files;
+    std::optional<disk::posix_file_system> files, applier_files, witness_files;
     std::optional<disk::disk_log> log;
     /// A lone write passes through many short rounds, in each of which a second poll would find nothing.
     net::actor_thread raft_thread{1, actors::wake_mode::post}, applier_thread{1, actors::wake_mode::post};
@@ -82,6 +82,9 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   actors::storage& open_log(const disk::log_identity& identity) override;
   trace::recorder* open_trace(const disk::log_identity& identity) override;
   void await_disk(const std::function<void()>& job) override;
+  void run_beside_log(std::function<void()> job) override {
+    parts_->storage->run_beside_batches(std::move(job));
+  }
   bool has_room_for_replies() override { return waiting_reply_bytes_ <= options_.max_pending_bytes; }
   void on_status(const node_status& status) override;
   void on_members(const actors::node_members& members) override {

@@ -3,7 +3,9 @@
 #include "actors/node/problems.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <ranges>
 #include <utility>
 
 namespace troupe::actors {
@@ -11,6 +13,22 @@ namespace troupe::actors {
 std::string describe_hung_disk() {
   return fmt::format("a write to the disk has not finished within {:g} s",
                      in_seconds(health_monitor::max_delay));
+}
+
+namespace {
+
+std::string names_of(const std::vector<replica_id>& ids, const node_view& node) {
+  return fmt::to_string(
+      fmt::join(std::views::transform(ids, [&](replica_id id) { return node.name_of(id); }), ", "));
+}
+
+} // namespace
+
+std::string describe_dispute(const node_view& node) {
+  return fmt::format("{} {}, and neither has a majority, so requests wait. Start any member that is down. If "
+                     "you are upgrading, go back to the previous program. If all run the same code, apply is "
+                     "not deterministic: restart all with one node_options.program",
+                     replies_are_disputed, names_of(node.replies.dissenters, node));
 }
 
 bool status_keeper::update(instant now) {
@@ -52,13 +70,17 @@ std::string status_keeper::describe_wait() const {
     return conflict;
   if (auto link = describe_link_to_leader(); !link.empty())
     return link;
+  if (!node_.replies.dissenters.empty())
+    return describe_dispute(node_);
   if (node_.raft.leader != no_replica) {
     if (!node_.has_started() && !members.was_removed(node_.self))
       return node_.health.applied < node_.health.commit
                  ? "this node is catching up with the log"
                  : "waiting for the leader to commit this node's start";
-    if (node_.has_started() && !node_.replies.report.is_compared())
-      return replay_is_not_compared;
+    if (const auto& [report, witnesses] = node_.replies.vote; node_.has_started() && !report.is_compared())
+      return witnesses.empty() ? replay_is_not_compared
+                               : fmt::format("{}. That needs {}, which may have given other replies",
+                                             replay_is_not_compared, names_of(witnesses, node_));
     // An operator who has replaced a disk takes `ready` to mean that the cluster survives a failure again.
     const auto& configuration = members.configuration();
     return configuration.is_learner(node_.self) && configuration.voters.size() % 2 == 0
@@ -120,7 +142,9 @@ std::string status_keeper::describe_health(instant now) {
                                           "programs. compare_states shows whether their states differ too"
                                     : "",
                               now));
-  track(link_to_leader_, describe_link_to_leader(), now);
+  if (node_.raft.leader != no_replica) // losing the leader does not end this problem
+    track(link_to_leader_, describe_link_to_leader(), now);
+  track(dispute_, node_.replies.dissenters.empty() ? "" : describe_dispute(node_), now);
   return problems;
 }
 

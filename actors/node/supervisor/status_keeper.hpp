@@ -14,6 +14,9 @@ namespace troupe::actors {
 /// The problem of a node whose disk does not respond.
 std::string describe_hung_disk();
 
+/// The problem of a node that has dissenters.
+std::string describe_dispute(const node_view& node);
+
 /// Why a node that has applied the entry of its start is not ready yet.
 inline constexpr auto replay_is_not_compared =
     "this node waits until a majority has confirmed the replies of its replay";
@@ -53,7 +56,7 @@ class status_keeper {
   std::map<replica_id, member_report> last_reports_;
   logged_problem hang_{"the state machine has returned"}, hung_disk_{"the disk has finished its write"},
       lag_{"this node has caught up"}, link_to_leader_{"this node reaches the leader again"},
-      disagreement_{"the members' replies agree again"},
+      disagreement_{"the members' replies agree again"}, dispute_{"a majority has the same replies again"},
       held_writes_{"writes no longer wait for other members"};
   std::map<std::string, std::string> failures_; ///< by name, as last seen
   std::set<std::string> absent_; ///< the members of which the log has last said that they are out of reach

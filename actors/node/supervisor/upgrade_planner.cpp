@@ -11,11 +11,12 @@ constexpr duration max_proposal_time = std::chrono::milliseconds(200);
 
 /// What the voters have reported about one mark.
 struct ballot {
-  std::map<std::uint64_t, std::size_t> first_hand; ///< by hash; 0 for one that was only inherited
+  std::map<std::uint64_t, std::size_t> first_hand; ///< by hash; 0 for one that only second-hand votes have
   std::size_t votes = 0;
   bool awaits_working_voter = false, has_unchecked_replay = false;
 
-  ballot(log_index mark, const member_reports& reports, const std::vector<replica_id>& voters) {
+  ballot(log_index mark, const member_reports& reports, const node_members& members,
+         const std::vector<replica_id>& voters) {
     for (const auto& [id, report] : reports) {
       const auto& replies = report.replies;
       if (std::ranges::count(voters, id) == 0 || replies.abstains)
@@ -23,9 +24,16 @@ struct ballot {
       awaits_working_voter |= replies.hashes.mark != mark;
       if (replies.hashes.mark != mark)
         continue;
-      first_hand[replies.hashes.marked] += replies.is_inherited ? 0 : 1;
+      const auto agrees = [&](replica_id witness) {
+        const auto found = reports.find(witness);
+        return members.has_left(witness) || (found != reports.end() && !found->second.replies.abstains &&
+                                             found->second.replies.hashes.mark == mark &&
+                                             found->second.replies.hashes.marked == replies.hashes.marked);
+      };
+      const bool counts = std::ranges::all_of(report.witnesses.value, agrees);
+      first_hand[replies.hashes.marked] += counts && !replies.is_second_hand ? 1 : 0;
       has_unchecked_replay |= !replies.is_compared();
-      ++votes;
+      votes += counts ? 1 : 0;
     }
   }
 };
@@ -59,13 +67,15 @@ bool has_majority(const reply_hashes& hashes, const member_reports& reports,
 }
 
 std::optional<upgrade_entry> upgrade_planner::poll(const member_reports& reports, const node_members& members,
-                                                   const log_progress& log, instant now) {
+                                                   const log_progress& log, instant now,
+                                                   bool has_one_program) {
   const auto& latest = std::ranges::max_element(reports, {}, [](const auto& item) {
                          const auto& hashes = item.second.replies.hashes;
                          return std::tuple(hashes.mark, hashes.recorded, hashes.last_write);
                        })->second.replies.hashes;
-  auto wanted = latest.awaits_record() ? next_record(latest.mark, reports, log.voters, now)
-                                       : next_mark(latest, reports, now);
+  auto wanted = latest.awaits_record()
+                    ? next_record(latest.mark, reports, members, log.voters, now, has_one_program)
+                    : next_mark(latest, reports, now);
   if (!wanted)
     wanted = next_version(reports, members);
   if (!wanted || (proposed_ && proposed_->entry == *wanted && !is_lost(reports, log, now)))
@@ -86,12 +96,13 @@ std::optional<upgrade_entry> upgrade_planner::next_mark(const reply_hashes& late
   return reply_mark{latest.mark};
 }
 
-/// An inherited hash helps to agree, but not to outvote. Otherwise a wrong leader and the follower that has
+/// A second-hand hash helps to agree, but not to outvote. Otherwise a wrong leader and the follower that has
 /// got its snapshot could stop the member that is right.
 std::optional<upgrade_entry> upgrade_planner::next_record(log_index mark, const member_reports& reports,
-                                                          const std::vector<replica_id>& voters,
-                                                          instant now) {
-  const ballot result(mark, reports, voters);
+                                                          const node_members& members,
+                                                          const std::vector<replica_id>& voters, instant now,
+                                                          bool has_one_program) {
+  const ballot result(mark, reports, members, voters);
   const auto quorum = voters.size() / 2 + 1;
   if (result.votes < quorum)
     return std::nullopt;
@@ -102,6 +113,8 @@ std::optional<upgrade_entry> upgrade_planner::next_record(log_index mark, const 
   if (open_since_.first != mark)
     open_since_ = {mark, now};
   const bool differ = result.first_hand.size() > 1;
+  if (differ && !has_one_program)
+    return std::nullopt;
   const bool can_change =
       differ ? support + voters.size() - result.votes >= quorum : result.awaits_working_voter;
   if (can_change && differ && result.has_unchecked_replay) // a wrong replay would begin to serve

@@ -28,8 +28,9 @@ class upgrade_planner {
 
   /// Returns the entry to propose now. Call after each report.
   /// @param reports  not empty
+  /// @param has_one_program  all voters run the same. Otherwise no tie is recorded, so going back can end it
   std::optional<upgrade_entry> poll(const member_reports& reports, const node_members& members,
-                                    const log_progress& log, instant now);
+                                    const log_progress& log, instant now, bool has_one_program);
 
  private:
   struct proposal {
@@ -41,7 +42,8 @@ class upgrade_planner {
   std::optional<upgrade_entry> next_mark(const reply_hashes& latest, const member_reports& reports,
                                          instant now) const;
   std::optional<upgrade_entry> next_record(log_index mark, const member_reports& reports,
-                                           const std::vector<replica_id>& voters, instant now);
+                                           const node_members& members, const std::vector<replica_id>& voters,
+                                           instant now, bool has_one_program);
   bool is_lost(const member_reports& reports, const log_progress& log, instant now);
 
   std::optional<proposal> proposed_; ///< the last one

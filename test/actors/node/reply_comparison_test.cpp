@@ -28,7 +28,7 @@ struct leader {
                             .replies = {{.mark = {10}, .last_write = {9}, .marked = hash}, log_index{}}};
   }
   std::optional<upgrade_entry> poll(duration later = {}) {
-    return planner.poll(reports, members, log, now = now + later);
+    return planner.poll(reports, members, log, now = now + later, has_one_program);
   }
   static upgrade_entry record(std::optional<std::uint64_t> hash) { return reply_record{{10}, hash}; }
 
@@ -37,6 +37,7 @@ struct leader {
   actors::node_members members{founders};
   actors::log_progress log;
   instant now;
+  bool has_one_program = true;
 };
 
 raft::entry entry_of(std::uint64_t index, const upgrade_entry& content) {
@@ -56,7 +57,7 @@ TEST_CASE_FIXTURE(leader, "upgrade planner: only a majority of the voters' own h
     CHECK(poll() == record(2));
   }
   SUBCASE("the third has inherited its hash") {
-    vote(2, 1).replies.is_inherited = true;
+    vote(2, 1).replies.is_second_hand = true;
     CHECK(poll() == record(std::nullopt));
   }
   SUBCASE("the third is silent, or abstains") {
@@ -71,9 +72,28 @@ TEST_CASE_FIXTURE(leader, "upgrade planner: only a majority of the voters' own h
   }
 }
 
+TEST_CASE_FIXTURE(leader, "upgrade planner: no tie is recorded while the programs differ") {
+  has_one_program = false;
+  vote(0, 1);
+  vote(1, 2);
+  CHECK_FALSE(poll());
+  CHECK_FALSE(poll(1h));
+  vote(1, 1).replies.is_second_hand = true;
+  CHECK(poll() == record(1));
+}
+
+TEST_CASE_FIXTURE(leader, "upgrade planner: a vote counts only once its witnesses agree") {
+  vote(0, 1);
+  vote(1, 1).witnesses = {{{2}}};
+  CHECK_FALSE(poll());
+  CHECK_FALSE(poll(1h));
+  vote(2, 1).replies.is_second_hand = true;
+  CHECK(poll() == record(1));
+}
+
 TEST_CASE_FIXTURE(leader, "upgrade planner: a proposal is repeated only if a member has passed its place") {
   vote(0, 1);
-  vote(1, 1).replies.is_inherited = true;
+  vote(1, 1).replies.is_second_hand = true;
   log.last = {11};
   CHECK(poll() == record(1));
   CHECK_FALSE(poll(1s));
@@ -156,14 +176,14 @@ TEST_CASE("replay check: a record that is not committed holds a wrong replay bac
     const reply_hashes hashes{.mark = {2}, .last_write = {1}, .marked = hash};
     actors::replay_check check(log, {});
     CHECK_FALSE(check.allows_snapshot({1}));
-    CHECK(check.report(hashes).abstains);
+    CHECK(check.vote(hashes).report.abstains);
     check.on_entry({2}, hashes);
     CHECK(check.allows_snapshot({2}) == (hash == 7));
-    CHECK(check.report(hashes).abstains == (hash == 8));
+    CHECK(check.vote(hashes).report.abstains == (hash == 8));
   }
-  const actors::replay_check other_term(log, {{3}, {2}});
+  const actors::replay_check other_term(log, {{{3}, {2}}});
   CHECK(log.commit.value == 2);
-  const actors::replay_check same_term(log, {{3}, {1}});
+  const actors::replay_check same_term(log, {{{3}, {1}}});
   CHECK(log.commit.value == 3);
 }
 

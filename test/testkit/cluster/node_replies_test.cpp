@@ -1,70 +1,10 @@
 // The members compare their replies, and change their version. test/node/upgrade_test.cpp has real nodes.
 
-#include "actors/node/problems.hpp"
-#include "test/node/job_queue.hpp"
-#include "testkit/cluster/doctest_printing.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "test/testkit/cluster/node_queues.hpp"
 
 namespace troupe::test::node_replies_test {
 
-using namespace std::chrono_literals;
-using enum queue_program;
-using testkit::first_client;
-
-namespace {
-
-/// It does not call `verify`, which reports every stop, and the wrong programs too.
-struct queues : testkit::test_cluster {
-  explicit queues(std::size_t count = 3)
-      : test_cluster({.replicas = count, .make_state = job_queue::factory(original)}) {
-    run_for(1s);
-  }
-  void run(replica_id id, queue_program program, std::uint32_t version = 1) {
-    restart(id, job_queue::factory(program), version);
-  }
-  void run_all(queue_program program, std::uint32_t version = 1) {
-    for (const auto id : ids())
-      shut_down(id);
-    for (const auto id : ids())
-      run(id, program, version);
-  }
-  replica_id follower(std::size_t nth = 0) {
-    auto others = ids();
-    std::erase(others, elect());
-    return others.at(nth);
-  }
-  std::string execute_at(replica_id id, command cmd) {
-    const auto& sent = request(submit(std::move(cmd), first_client, id));
-    run_until([&] { return sent.outcome.has_value(); }, now() + 1min);
-    return sent.reply ? *sent.reply->value : sent.problem;
-  }
-  bool becomes_ready(replica_id id, duration limit = 3s) {
-    return run_until([&] { return status(id).phase == node_phase::ready; }, now() + limit);
-  }
-  bool has_stopped(replica_id id, std::string_view reason = actors::replies_differ) const {
-    return status(id).phase == node_phase::stopped && status(id).problem.find(reason) != std::string::npos;
-  }
-  /// Checks that each of these nodes stops without having served.
-  void check_refused(const std::vector<replica_id>& wrong, std::string_view reason = actors::replies_differ) {
-    std::vector<testkit::request_number> sent;
-    for (const auto id : wrong)
-      if (status(id).phase != node_phase::stopped)
-        for (const auto& cmd : {command{"PUSH", "early"}, command{"COUNT"}})
-          sent.push_back(submit(cmd, first_client, id));
-    const auto is_ready = [this](replica_id id) { return status(id).phase == node_phase::ready; };
-    CHECK_FALSE(run_until([&] { return std::ranges::any_of(wrong, is_ready); }, now() + 8s));
-    for (const auto id : wrong)
-      CHECK_MESSAGE(has_stopped(id, reason), status(id).problem);
-    for (const auto number : sent)
-      CHECK_FALSE(request(number).reply);
-  }
-  void check_jobs(const std::string& count) {
-    for (const auto id : ids())
-      CHECK(execute_at(id, {"COUNT"}) == count);
-  }
-};
-
-} // namespace
+using namespace node_queues;
 
 TEST_CASE("replies: a changed apply stops every node that replays, and the old program has all jobs") {
   for (const std::size_t count : {1U, 3U, 5U})
@@ -139,7 +79,10 @@ TEST_CASE("replies: one wrong member stops within three seconds, even the leader
 TEST_CASE_FIXTURE(queues, "replies: a majority's record overrides the hash that a wrong node has stored") {
   const auto wrong = follower();
   run(wrong, mistaken);
-  REQUIRE(execute_at(wrong, {"PUSH", ""}) == "rejected");
+  REQUIRE(becomes_ready(wrong));
+  const auto& write = request(submit({"PUSH", ""}, first_client, wrong));
+  run_for(5ms);
+  CHECK_FALSE(write.reply);
   run(wrong, original);
   CHECK(becomes_ready(wrong));
   run_for(10s);
@@ -173,11 +116,10 @@ TEST_CASE_FIXTURE(queues, "replies: a replay that ties with a member waits for t
   crash(wrong);
   run(wrong, mistaken);
   CHECK_FALSE(becomes_ready(wrong, 30s));
-  CHECK(execute_at(elect(), {"PUSH", "job"}) == "3");
+  CHECK(execute_at(elect(), {"PUSH", "job"}).contains(actors::replies_are_disputed));
   start(late);
   check_refused({wrong});
-  run(wrong, original);
-  check_jobs("3");
+  CHECK(execute_at(elect(), {"PUSH", "job"}).size() == 1);
 }
 
 TEST_CASE_FIXTURE(queues, "replies: without a majority nobody stops or waits, and every status says so") {
@@ -195,7 +137,8 @@ TEST_CASE_FIXTURE(queues, "replies: without a majority nobody stops or waits, an
   start(other);
   execute({"SERIAL"});
   run_for(3s); // before the record, the replay would differ from the hash in its own directory
-  run(restarted, original);
+  shut_down(restarted);
+  start(restarted);
   CHECK(becomes_ready(restarted));
   execute({"PUSH", "job"});
   run_for(1min);

@@ -49,6 +49,8 @@ class cluster_driver {
   virtual std::size_t pending_probes() { return pending_requests(); }
   /// The number of requests that must still complete once all faults have ended.
   virtual std::size_t pending_requests() = 0;
+  /// Mends what the end of the faults has not, and returns the violations.
+  virtual std::vector<std::string> repair() { return {}; }
   /// Runs until every node is a voter. Returns false at `deadline` or on an invariant violation.
   virtual bool restore_membership(instant deadline) = 0;
   /// Starts the requests that inspect the final state.

@@ -5,6 +5,8 @@
 namespace troupe::testkit::chaos {
 
 void member_changes::inject(const fault& spec, const std::vector<replica_id>& targets) {
+  if (rolled_back_ != no_replica)
+    return log_(fmt::format("f{} is skipped", spec.number));
   if (spec.role == member_role::voter)
     return add();
   const auto& ids = cluster_.ids();
@@ -34,6 +36,42 @@ void member_changes::replace_disk(replica_id id) {
   cluster_.start(id);
 }
 
+/// A copy in which the node is the only voter would elect itself before any peer could refuse it.
+void member_changes::copy_and_roll_back(const fault& spec, replica_id id) {
+  if (!cluster_.running(id) || !cluster_.is_alive(id) || cluster_.members(id).voters.size() < 3 ||
+      cluster_.core(id).stored_index() < cluster_.core(id).commit_index())
+    return log_(fmt::format("f{} spares {}", spec.number, to_string(id)));
+  const cluster::stored_position position{cluster_.core(id).term(), cluster_.core(id).log().last_index()};
+  const auto put_back = [this, &spec, id, position, member = cluster_.member_of(id),
+                         files = cluster_.copy_disk(id)] {
+    if (rolled_back_ != no_replica || cluster_.member_of(id) != member || cluster_.has_left(id) ||
+        !survives_loss_of(id) || !cluster_.secure_witnesses(id, position))
+      return log_(fmt::format("f{} spares {}", spec.number, to_string(id)));
+    log_(fmt::format("f{} rolls back {}", spec.number, to_string(id)));
+    rolled_back_ = id;
+    cluster_.crash(id);
+    cluster_.restore_disk(id, files.copy());
+    cluster_.start(id);
+    await_refusal(cluster_.incarnation(id));
+  };
+  cluster_.schedule_at(cluster_.now() + spec.length, put_back);
+}
+
+/// A later start may have got the missing entries from a leader that had not heard from it yet.
+void member_changes::await_refusal(std::uint64_t incarnation) {
+  const auto id = rolled_back_;
+  const auto status = cluster_.status(id);
+  if (status.phase == node_phase::ready && cluster_.incarnation(id) == incarnation)
+    cluster_.add_violation(fmt::format("an older copy is refused: {} is ready", to_string(id)));
+  const bool is_refused = status.problem.contains("lacks entries that this node had acknowledged");
+  if (status.phase != node_phase::ready && !is_refused)
+    return cluster_.schedule_at(cluster_.now() + std::chrono::milliseconds(100),
+                                [this, incarnation] { await_refusal(incarnation); });
+  rolled_back_ = no_replica;
+  if (is_refused)
+    replace_disk(id);
+}
+
 /// One whose outcome is unknown may still be executed.
 bool member_changes::has_pending_removal() const {
   return std::ranges::any_of(removals_, [](const auto& removal) {
@@ -61,7 +99,8 @@ bool member_changes::is_restored() const {
   const auto& members = cluster_.committed_members();
   const auto& [voters, learners] = members.configuration();
   const auto leader = cluster_.leader();
-  return leader && cluster_.core(*leader).commit_index() == cluster_.core(*leader).log().last_index() &&
+  return rolled_back_ == no_replica && leader &&
+         cluster_.core(*leader).commit_index() == cluster_.core(*leader).log().last_index() &&
          members.leaving().empty() && voters.size() + learners.size() == cluster_.ids().size() &&
          learners.size() <= voters.size() % 2 && std::ranges::all_of(cluster_.ids(), [this](replica_id id) {
            return cluster_.is_member(id) && cluster_.status(id).phase == node_phase::ready;

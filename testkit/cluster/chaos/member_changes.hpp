@@ -18,6 +18,9 @@ class member_changes {
       : cluster_(cluster), log_(std::move(log)), max_machines_(cluster.ids().size() + 2) {}
 
   void inject(const fault& spec, const std::vector<replica_id>& targets);
+  /// Copies the machine's directory. When the fault ends, it puts that back if all others are witnesses, and
+  /// replaces the disk once the node has stopped.
+  void copy_and_roll_back(const fault& spec, replica_id id);
   /// Runs until every machine has a member, and Raft's configuration is final. Returns false at `deadline` or
   /// on a violation.
   bool restore(instant deadline);
@@ -27,6 +30,7 @@ class member_changes {
  private:
   void add();
   void replace_disk(replica_id id);
+  void await_refusal(std::uint64_t incarnation);
   bool survives_loss_of(replica_id id) const;
   bool has_pending_removal() const;
   bool is_restored() const;
@@ -34,6 +38,7 @@ class member_changes {
   node_cluster& cluster_;
   note_logger log_;
   std::size_t max_machines_;
+  replica_id rolled_back_ = no_replica; ///< until it has a new disk. Meanwhile the members do not change
   std::vector<std::shared_ptr<const node_cluster::admin_call>> removals_;
 };
 

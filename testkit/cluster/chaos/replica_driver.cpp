@@ -3,6 +3,7 @@
 #include "protocol/request_entry.hpp"
 #include "testkit/cluster/chaos/cluster_driver.hpp"
 #include "testkit/cluster/chaos/member_changes.hpp"
+#include "testkit/cluster/chaos/mistakes.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
 #include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
@@ -46,11 +47,14 @@ class networked_driver : public cluster_driver, protected node_driver {
   void verify(run_result& result) override {
     result.violations = cluster_.verify();
     result.history = cluster_.history();
-    for (const auto& request : cluster_.requests())
-      ++(request.replied_at ? result.completed : result.abandoned);
+    count_requests(result);
   }
 
  protected:
+  void count_requests(run_result& result) const {
+    for (const auto& request : cluster_.requests())
+      ++(request.replied_at ? result.completed : result.abandoned);
+  }
   std::vector<command> reads_of_all_keys() const {
     std::set<std::string> keys{"k0"};
     for (const auto& request : schedule_.requests)
@@ -139,6 +143,8 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
       : networked_driver(plan, recorder), members_(cluster_, std::move(log)) {
     if (plan.loaded != no_replica && !is_custom())
       load_.emplace(cluster_, plan);
+    if (plan.has_mistake)
+      mistake_.emplace(cluster_);
   }
 
   std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
@@ -162,10 +168,13 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
         cluster_.silence_connections(id, spec.inbound);
     else if (spec.kind == fault_kind::backup || spec.kind == fault_kind::transfer)
       call_node(spec, targets.front());
-    else if (spec.kind == fault_kind::upgrade)
-      upgrades_.inject(spec, targets);
-    else
+    else if (spec.kind == fault_kind::rollback)
+      members_.copy_and_roll_back(spec, targets.front());
+    else if (spec.kind != fault_kind::upgrade)
       members_.inject(spec, targets);
+    else if (!mistake_ ||
+             mistake_->begins_install(targets.front(), spec.is_downgrade ? old_program : new_program))
+      upgrades_.inject(spec, targets);
   }
 
   /// A node's requests end at their timeout, so the earlier ones prove nothing.
@@ -188,6 +197,9 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
     return probes + calls_.size() + networked_driver::pending_requests();
   }
 
+  std::vector<std::string> repair() override {
+    return mistake_ ? mistake_->bring_back() : std::vector<std::string>();
+  }
   bool restore_membership(instant deadline) override { return members_.restore(deadline); }
 
   /// Final reads detect lost writes.
@@ -208,6 +220,10 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
   }
 
   void verify(run_result& result) override {
+    if (mistake_) { // the usual checks would report the mistake itself
+      result.violations = cluster_.violations().empty() ? mistake_->check_replies() : cluster_.violations();
+      return count_requests(result);
+    }
     networked_driver::verify(result);
     if (schedule_.troubled != no_replica && !is_custom())
       std::ranges::move(check_progress(cluster_, schedule_), std::back_inserter(result.violations));
@@ -285,6 +301,7 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
 
   member_changes members_;
   upgrade_operator upgrades_{cluster_, schedule_};
+  std::optional<mistake_operator> mistake_;
   std::optional<load_checker> load_;
   std::vector<probe> probes_;
   std::vector<std::shared_ptr<const node_cluster::admin_call>> calls_; ///< each must get an answer

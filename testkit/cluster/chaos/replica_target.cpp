@@ -1,6 +1,7 @@
 // The random setup and requests of a chaos run of the course replica, or of the node.
 
 #include "actors/node/node_runtime.hpp"
+#include "testkit/cluster/chaos/mistakes.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/target.hpp"
@@ -214,7 +215,8 @@ class key_value_node final : public target {
   bool has_fault(fault_kind kind) const override {
     using enum fault_kind;
     return kind == stall || kind == reconnect || kind == silence || kind == clock_jump ||
-           kind == startup_clock || kind == upgrade || (!is_server_only(kind) && kind != duplicate);
+           kind == startup_clock || kind == rollback || kind == upgrade ||
+           (!is_server_only(kind) && kind != duplicate);
   }
 
   schedule generate(std::uint64_t seed, const schedule_options& options) const override {
@@ -236,6 +238,8 @@ class key_value_node final : public target {
                                                         : options.faults.contains(fault_kind::upgrade))) {
       plan.setup.previous = {plan.setup.make_state, plan.setup.version++};
       add_upgrades(plan);
+      if (rng.bernoulli(0.5))
+        add_mistake(plan);
     }
     return plan;
   }
@@ -276,6 +280,7 @@ class key_value_node final : public target {
         setup.replicas,
         plan.troubled != no_replica ? ", of which " + to_string(plan.troubled) + " is troubled"
         : plan.loaded != no_replica ? ", of which " + to_string(plan.loaded) + " is under load"
+        : plan.has_mistake          ? ", whose new program has a mistake"
                                     : "",
         plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase), in_seconds(setup.timeout),
         in_seconds(setup.max_call_time), setup.raft.max_uncommitted_entries,

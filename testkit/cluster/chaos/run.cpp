@@ -31,8 +31,10 @@ class chaos_run {
         check_availability(*faulty);
       if (!has_violation()) {
         faults_.heal_all();
-        check_recovery();
+        violations_ = driver_->repair();
       }
+      if (!has_violation())
+        check_recovery();
       if (!has_violation())
         violations_ = driver_->check_steady_state();
     }

@@ -21,6 +21,7 @@ constexpr std::uint64_t membership_rng_stream = 206;
 constexpr std::uint64_t space_rng_stream = 207;
 constexpr std::uint64_t copy_rng_stream = 270;
 constexpr std::uint64_t silence_rng_stream = 271;
+constexpr std::uint64_t rollback_rng_stream = 278;
 
 // ---- faults
 
@@ -206,7 +207,8 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
     if (const auto kind = static_cast<fault_kind>(i);
         kind != fault_kind::membership && kind != fault_kind::small_disk && kind != fault_kind::copy &&
         kind != fault_kind::silence && (kind != fault_kind::disk_error || plan.setup.durable) &&
-        (kind != fault_kind::upgrade || plan.target->is_server()) && plan.target->has_fault(kind))
+        ((kind != fault_kind::upgrade && kind != fault_kind::rollback) || plan.target->is_server()) &&
+        plan.target->has_fault(kind))
       add_faults_of_kind(rng, kind, plan, options, all);
   if (auto spec = random_persistent_fault(rng, plan);
       spec && (options.faults.empty() || options.faults.contains(spec->kind)))
@@ -219,6 +221,9 @@ std::vector<fault> random_faults(random_source& rng, random_source& membership_r
     add_faults_of_kind(copy_rng, fault_kind::copy, plan, options, all);
   if (random_source silence_rng(plan.seed, silence_rng_stream); plan.target->has_fault(fault_kind::silence))
     add_faults_of_kind(silence_rng, fault_kind::silence, plan, options, all);
+  if (random_source rollback_rng(plan.seed, rollback_rng_stream);
+      !plan.target->is_server() && plan.target->has_fault(fault_kind::rollback))
+    add_faults_of_kind(rollback_rng, fault_kind::rollback, plan, options, all);
   std::stable_sort(all.begin(), all.end(), [](const fault& a, const fault& b) { return a.at < b.at; });
   for (std::size_t i = 0; i < all.size(); ++i)
     all[i].number = i;

@@ -27,14 +27,14 @@ enum class fault_kind {
   disk_error, ///< write error, read error or flipped bit; durable runs only
   small_disk, ///< little or no free space; durable runs only
   membership, ///< membership change
-  // Servers only, except that nodes have the first four, upgrade and silence too:
+  // Servers only, except that nodes have the first four, rollback, upgrade and silence too:
   stall,         ///< one thread of a node does not run
   reconnect,     ///< a node's peer connections are reset
   clock_jump,    ///< wall clocks are wrong for a while
   startup_clock, ///< all nodes restart, some with a wrong wall clock
   slow_fsync,    ///< high storage latency on all nodes, which outlasts the fault phase
   corruption,    ///< the log or the snapshot is damaged
-  rollback,      ///< a follower restarts from an older copy of its directory
+  rollback,      ///< a member restarts from an older copy of its directory
   upgrade,       ///< a node restarts with the latest cluster version
   unmount,       ///< a majority runs with empty directories for a while, and then gets its own back
   copy,          ///< further servers start from copies of running members' directories
@@ -122,6 +122,7 @@ struct schedule {
   duration fault_phase{0};       ///< faults and requests are spread over this period
   std::string read_consistency;  ///< see `schedule_options`
   bool has_custom_state = false; ///< the state machine must get only the commands of `requests`
+  bool has_mistake = false;      ///< in the program to which nodes are upgraded; see mistakes.hpp
   /// If set, no other member has a lasting fault, and the others must make progress; see troubled_member.hpp.
   replica_id troubled = no_replica;
   replica_id loaded = no_replica; ///< if set, it gets a steady stream of writes; see sustained_load.hpp

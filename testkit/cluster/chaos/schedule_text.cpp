@@ -69,7 +69,8 @@ std::string describe_server_fault(const fault& spec, const std::string& targets)
   case fault_kind::corruption:
     return "corrupt the directory of " + targets;
   case fault_kind::rollback:
-    return fmt::format("copy the directories, then roll back {} or the next follower", targets);
+    return spec.is_of_node ? fmt::format("copy the directory of {}, and put that back later", targets)
+                           : fmt::format("copy the directories, then roll back {} or the next node", targets);
   case fault_kind::unmount:
     return "start a majority with empty directories, once no other fault is active";
   case fault_kind::copy:

@@ -9,8 +9,6 @@ namespace troupe::testkit::chaos {
 namespace {
 
 constexpr std::uint64_t upgrade_rng_stream = 276;
-/// The numbers that node_cluster gives to `cluster_setup::previous` and to `make_state`.
-constexpr std::size_t old_program = 0, new_program = 1;
 
 } // namespace
 

@@ -6,6 +6,9 @@
 
 namespace troupe::testkit::chaos {
 
+/// The numbers that node_cluster gives to `cluster_setup::previous` and to `make_state`.
+inline constexpr std::size_t old_program = 0, new_program = 1;
+
 /// Adds an upgrade of each node, and some downgrades, and numbers the faults anew. A downgrade may come after
 /// the cluster's version has risen. The caller sets `plan.setup.previous`.
 void add_upgrades(schedule& plan);
