@@ -4,6 +4,7 @@
              troupe-server's INCR, NuRaft's raft_bench, libraft and the baseline, if their options are given
   rate       writes per second, for several numbers in flight and sizes. It takes turns with libraft and the baseline
   interfaces the same through callbacks, futures and an actor, at the leader and at a follower, and with TLS
+  programs   writes per second if each member has its own build, against the rate with one build
   read       the median time of a lone read, at the leader and at a follower. It takes turns with the baseline
   failover   the longest wait of a follower's writes when the leader is killed
   restart    how soon a restarted member is ready, beside a writer. It takes turns with the baseline
@@ -21,6 +22,7 @@ import os
 import pathlib
 import re
 import select
+import shutil
 import signal
 import statistics
 import subprocess
@@ -315,8 +317,32 @@ def buffer(options):
             print(f"with a buffer of {size >> 20} MiB, the peak memory is {max(node.peak_megabytes() for node in nodes):.1f} MB")
 
 
+def programs(options):
+    """A copy of the program with another last byte counts as another build."""
+    with tempfile.TemporaryDirectory(dir=options.disk) as work:
+        builds = {"one": dict.fromkeys("abc", options.program), "own": {name: shutil.copy(options.program, f"{work}/{name}") for name in "abc"}}
+        for name, path in builds["own"].items():
+            with open(path, "ab") as file:
+                file.write(name.encode())
+
+        def rate_of(build, in_flight, place):
+            with tempfile.TemporaryDirectory(dir=work) as data:
+                nodes = make_nodes(None, {name: f"127.0.0.1:{PORT + n}" for n, name in enumerate("abc")}, data, data)
+                for node in nodes:
+                    node.command[0] = builds[build][node.name]
+                with started(nodes):
+                    writer = leader_and_follower(nodes)[place]
+                    count = int(options.seconds * 200 * in_flight / run_writes(writer, 200 * in_flight, in_flight)[0])
+                    return count / run_writes(writer, count, in_flight)[0]
+
+        for in_flight, place in itertools.product((1, 64), ("the leader", "a follower")):
+            ratios = [rate_of("own", in_flight, place) / rate_of("one", in_flight, place) for _ in range(options.rounds)]
+            print(f"{in_flight} in flight at {place}: {statistics.median(ratios):.2f} of the rate with one build "
+                  f"({min(ratios):.2f} to {max(ratios):.2f})", flush=True)
+
+
 def main():
-    benchmarks = {function.__name__: function for function in (cpu, rate, interfaces, read, failover, restart, memory, snapshot, backup, outage, buffer)}
+    benchmarks = {function.__name__: function for function in (cpu, rate, interfaces, programs, read, failover, restart, memory, snapshot, backup, outage, buffer)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", help=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="NAME", help="default: all")
