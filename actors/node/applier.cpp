@@ -89,7 +89,11 @@ void applier::end_turn() {
   is_turn_pending_ = next.has_value();
   if (next)
     return send(actors_->applier, next_turn{*next});
+  if (actors_->is_stopping)
+    return;
   auto deadline = backup_ ? now() + backup_poll_interval : never;
+  if (has_unnoted_writes() && !replay_.vote(state_->replies().hashes()).report.abstains)
+    deadline = std::min(deadline, notes_due_at_);
   for (const auto* const queue : {&reads_, &stale_reads_})
     if (!queue->reads.empty() && queue->reads.front().patient_until > now())
       deadline = std::min(deadline, queue->reads.front().patient_until);

@@ -95,6 +95,7 @@ class applier : public actor_base<applier_actor, node_handles> {
   void compare_replies();
   reply_checkpoint applied_checkpoint() const;
   void store_notes();
+  bool has_unnoted_writes() const { return noted_.second.last_write < state_->replies().hashes().last_write; }
   void publish_replies(bool is_due);
   bool awaits_confirmation();
   bool needs_confirmed_state(instant at) const;
@@ -153,6 +154,7 @@ class applier : public actor_base<applier_actor, node_handles> {
   std::optional<reply_hashes> asked_;        ///< in the last question since the last tick
   std::pair<log_index, reply_hashes> noted_; ///< in the file: what was confirmed, and what was computed
   bool are_notes_due_ = false;               ///< at the end of this turn
+  instant notes_due_at_;                     ///< for the writes that this node has only computed
   std::deque<held_write> held_writes_;
   std::deque<held_read> held_reads_;
   std::size_t held_read_bytes_ = 0;

@@ -30,15 +30,12 @@ inline std::string in_entries(std::string_view problem, log_index after, log_ind
 inline std::runtime_error differing_replies_error(log_index after, log_index last) {
   return std::runtime_error(
       in_entries(replies_differ, after, last) +
-      ". If this program has changed apply, start the previous one, which finds all its data. Then raise "
-      "node_options.version in the new one, and keep the old behaviour while context.version is lower. "
-      "If the other members still serve, they have every acknowledged write: start this node with their "
-      "program, "
-      "and if that stops too, with an empty directory. If all run one program, apply is not deterministic, "
-      "as when "
-      "it reads a clock. Only if no node can replay its log, stop all, and restore the result of "
-      "load_directory "
-      "that has the highest term and index, after clearing its problem");
+      ". Start the program that most members ran when those entries were written. If the other members still "
+      "serve, they have every acknowledged write: use theirs, even if it is newer, and if that stops too, an "
+      "empty directory. A program that changes apply must raise node_options.version, and keep the old "
+      "behaviour while context.version is lower. If no program can replay the log, apply is not "
+      "deterministic: stop all nodes, and restore the result of load_directory that has the highest term and "
+      "index, after clearing its problem");
 }
 
 inline std::runtime_error older_program_error(std::uint32_t program, std::uint32_t cluster) {

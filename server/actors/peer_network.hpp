@@ -36,6 +36,7 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
     send(actors_->router, std::move(event));
   }
   bool is_refused(replica_id peer) const { return witness_ != nullptr && witness_->is_refused(peer); }
+  std::string name_of(replica_id peer) const;
   bool is_router_stalled();
   void stop_voting(replica_id member, const std::string& evidence);
 
@@ -44,6 +45,7 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
   std::shared_ptr<running_script> script_;
   std::size_t max_queued_forward_bytes_;
   decltype(server_hooks::on_data_loss) on_data_loss_;
+  std::vector<cluster::peer_info> members_;
   bool has_lost_data_ = false;
 };
 

@@ -379,7 +379,8 @@ void lifecycle::begin_rejoin() {
     return finish_rejoin();
   log_(severity::warning,
        fmt::format("{} has lost data: {}. It has stopped voting, and rejoins under a new id once a majority "
-                   "of intact nodes is running. If that majority is lost for good, {}",
+                   "of intact nodes is running. If that majority is lost for good, keep all directories, and "
+                   "recover from the one that has the most. For this one, {}",
                    describe_old_member(), rejoin_->evidence, forced_recovery_hint(files_)));
 }
 

@@ -13,6 +13,9 @@ constexpr int max_idle_ticks_in_doubt = 25;
 /// The entries pause for a confirmation during so many ticks, and then go on for as many. A record among them
 /// may bring it.
 constexpr std::uint64_t max_paused_ticks = 5;
+/// A node also notes the writes of others, so that a majority that is killed and switched to another program
+/// cannot outvote their replies. Under a load, it does that only so often.
+constexpr duration notes_interval = std::chrono::milliseconds(5);
 
 } // namespace
 
@@ -28,6 +31,11 @@ void applier::compare_replies() {
     replay_.update(actors_->notes);
   }
   const bool asks = !quorum_.is_all_confirmed() && asked_ != hashes && awaits_confirmation();
+  if (const auto at = has_unnoted_writes() && !are_notes_due_ ? now() : never;
+      at != never && at >= notes_due_at_) {
+    notes_due_at_ = at + notes_interval;
+    are_notes_due_ = true;
+  }
   if (asks || !answers.empty() || are_notes_due_)
     store_notes();
   for (auto& [peer, answer] : answers)

@@ -24,7 +24,8 @@ namespace {
       "{}: lacks entries that this node had acknowledged, so it is an older copy, or its disk does not keep "
       "what "
       "it has synced. If the other members can never form a majority, stop all nodes, and restore what "
-      "load_directory finds at {}",
+      "load_directory finds at {}. If the cluster has served on older copies, each side has writes that the "
+      "other lacks, so keep all directories",
       files.path_of(""), file.witness.value.empty() ? "the leader" : file.witness.value));
 }
 

@@ -121,8 +121,8 @@ void copy_held_pop(const store::held_pop& pop, wall_time expires_at, std::vector
   popped_elements_writer writer(
       {static_cast<cluster::database_index>(pop.database), pop.key, expires_at, push}, out);
   if (elements)
-    for (std::size_t n = 0; n < elements->size(); ++n)
-      writer.add(elements->at(n));
+    for (const auto& element : *elements)
+      writer.add(element);
   else if (const auto* const members = pop.elements.as<store::sorted_set>())
     members->for_each([&](const auto& next) { writer.add(next.member, store::format_double(next.score)); });
 }

@@ -29,6 +29,7 @@ def test_a_follower_refuses_a_peer_that_has_less_than_it_had(cluster, end):
     copied.start()
     witness.start()
     cluster.wait("the refusal", lambda: "which is an older copy" in copied.output(), 10)
+    assert f"A recovery should use the directory of {witness.name}" in copied.output()
     with pytest.raises(Refusal, match="^CLUSTERDOWN|^TIMEOUT"):
         witness.call("GET", "second")
     leader.start()

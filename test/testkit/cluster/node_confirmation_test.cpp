@@ -2,6 +2,8 @@
 
 #include "test/testkit/cluster/node_queues.hpp"
 
+#include <ranges>
+
 namespace troupe::test::node_confirmation_test {
 
 using namespace node_queues;
@@ -63,9 +65,9 @@ TEST_CASE("confirmation: a node that an upgraded majority outvotes has given no 
     for (const bool leads : {false, true}) {
       queues cluster(count);
       const replica_id old{0};
-      for (std::uint16_t id = 1; id < count; ++id) {
-        cluster.run({id}, mistaken, 2);
-        REQUIRE(cluster.becomes_ready({id}));
+      for (const auto id : cluster.ids() | std::views::drop(1)) {
+        cluster.run(id, mistaken, 2);
+        REQUIRE(cluster.becomes_ready(id));
       }
       REQUIRE(cluster.transfer_leadership(old, leads ? "0000" : "0001").outcome == outcome::ok);
       const auto& write = cluster.request(cluster.submit({"PUSH", ""}, first_client, old));
@@ -121,6 +123,23 @@ TEST_CASE_FIXTURE(queues, "confirmation: going back needs no member that has nev
   run(upgraded, original);
   CHECK(becomes_ready(upgraded));
   CHECK(execute_at(upgraded, {"PUSH", "job"}) == "4");
+}
+
+TEST_CASE_FIXTURE(queues, "confirmation: a majority that is killed and switched at once outvotes no ok") {
+  testkit::nodes_of(*this).expect_mistaken_program(); // a crash is only a kill
+  const auto leader = elect();
+  const std::vector switched{follower(0), follower(1)};
+  for (const auto* const job : {"job", "job", ""})
+    REQUIRE(execute_at(leader, {"PUSH", job}).size() == 1);
+  run_for(15ms);
+  for (const auto id : switched)
+    crash(id);
+  for (const auto id : switched)
+    run(id, mistaken);
+  check_refused(switched);
+  for (const auto id : switched)
+    run(id, original);
+  check_jobs("3");
 }
 
 TEST_CASE("confirmation: members with their own builds serve every call under load, also with one down") {
