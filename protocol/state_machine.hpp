@@ -86,6 +86,10 @@ class state_machine : public snapshottable {
   make_snapshot_reader_with(const state_machine_factory&) const {
     return make_snapshot_reader();
   }
+
+  /// Describes a recent entry that `apply` could not read, or returns "". A node adds it to its report of
+  /// differing replies.
+  virtual std::string unreadable_entry() const { return {}; }
 };
 
 /// The size of the chunks that `checksum` passes to `stable_hasher::add`.
