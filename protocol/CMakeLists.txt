@@ -28,6 +28,16 @@ troupe_library(troupe_protocol INSTALL
     snapshot_format.cpp
     state_machine.cpp
     types.cpp
+    typed/basic_machine.cpp
+    typed/catalog.cpp
+    typed/changed_parts.cpp
+    typed/codec.cpp
+    typed/decode.cpp
+    typed/encode.cpp
+    typed/layout.cpp
+    typed/print.cpp
+    typed/program.cpp
+    typed/schema.cpp
     utf8.cpp
     quote.cpp
     quote_syntax.cpp

@@ -1,6 +1,7 @@
 #include "protocol/command.hpp"
 
 #include "protocol/quote.hpp"
+#include "protocol/typed/print.hpp"
 
 #include <algorithm>
 
@@ -14,6 +15,8 @@ void command::throw_missing_argument(std::size_t index) const {
 }
 
 std::string to_string(const command& cmd) {
+  if (auto named = typed::print(cmd))
+    return std::move(*named);
   const auto is_plain = [](char ch) { return ch > ' ' && ch <= '~' && ch != '"' && ch != '\\'; };
   std::string line;
   for (std::size_t n = 0; n < cmd.size(); ++n) {

@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 
 namespace troupe {
 
@@ -19,20 +20,14 @@ class command {
   command() = default;
   command(std::initializer_list<std::string_view> args)
       : command(std::span<const std::string_view>(args.begin(), args.size())) {}
-  explicit command(std::span<const std::string_view> args) : size_(args.size()) {
-    std::size_t bytes = 0;
-    for (const auto arg : args)
-      bytes += arg.size();
-    auto cells =
-        std::make_shared_for_overwrite<cell[]>(args.size() + (bytes + sizeof(cell) - 1) / sizeof(cell));
-    auto* view = reinterpret_cast<std::string_view*>(cells.get());
-    auto* text = reinterpret_cast<char*>(cells.get() + args.size());
-    for (const auto arg : args) {
-      new (view++) std::string_view(text, arg.size());
-      text = std::copy(arg.begin(), arg.end(), text);
-    }
-    cells_ = std::move(cells);
+  explicit command(std::span<const std::string_view> args) { assign(args); }
+  /// Copies any other container of strings, such as a `std::vector<std::string>`.
+  template <class Strings>
+  requires(!std::is_convertible_v<const Strings&, std::span<const std::string_view>>) &&
+      requires(const Strings& args) {
+    std::string_view(*args.begin()), args.size();
   }
+  explicit command(const Strings& args) { assign(args); }
 
   std::size_t size() const { return size_; }
   bool empty() const { return size() == 0; }
@@ -60,6 +55,21 @@ class command {
   }
 
  private:
+  template <class Strings>
+  void assign(const Strings& args) {
+    size_ = args.size();
+    std::size_t bytes = 0;
+    for (const std::string_view arg : args)
+      bytes += arg.size();
+    auto cells = std::make_shared_for_overwrite<cell[]>(size_ + (bytes + sizeof(cell) - 1) / sizeof(cell));
+    auto* view = reinterpret_cast<std::string_view*>(cells.get());
+    auto* text = reinterpret_cast<char*>(cells.get() + size_);
+    for (const std::string_view arg : args) {
+      new (view++) std::string_view(text, arg.size());
+      text = std::copy(arg.begin(), arg.end(), text);
+    }
+    cells_ = std::move(cells);
+  }
   [[noreturn]] void throw_missing_argument(std::size_t index) const;
 
   /// Storage for one `string_view`, or for the same number of argument bytes.
@@ -71,7 +81,8 @@ class command {
   std::size_t size_ = 0;
 };
 
-/// Joins the arguments with spaces, quoting and escaping them where necessary.
+/// Joins the arguments with spaces, quoting and escaping them where necessary. A typed command is shown with
+/// the names of its fields.
 std::string to_string(const command& cmd);
 
 } // namespace troupe

@@ -8,23 +8,27 @@
 //     TROUPE_FIELDS("example", term, commit);
 //   };
 
-#include <boost/preprocessor/seq/for_each.hpp>
-#include <boost/preprocessor/stringize.hpp>
-#include <boost/preprocessor/variadic/to_seq.hpp>
-
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 #include <type_traits>
 
 /// Declares the struct's `type_name`, and `fields<Self>(visit)`, which calls `visit("term", &Self::term)` for
-/// each listed member. Their order is part of the encoding. A struct whose fields have other names than its
-/// members defines both by hand.
+/// each listed member. In Troupe's own messages, their order is part of the encoding, and a struct whose
+/// fields have other names than its members defines both itself. The types of a state machine are stored by
+/// name.
 ///
 /// `fields` is a template so that only the code that encodes a struct has to compile it.
 #define TROUPE_FIELDS(name, ...)                                                                             \
   template <class Self, class Visit>                                                                         \
   static constexpr void fields([[maybe_unused]] Visit&& visit) {                                             \
-    __VA_OPT__(BOOST_PP_SEQ_FOR_EACH(TROUPE_VISIT_FIELD, , BOOST_PP_VARIADIC_TO_SEQ(__VA_ARGS__)))           \
+    TROUPE_FOR_EACH(TROUPE_VISIT_FIELD, __VA_ARGS__)                                                         \
+  }                                                                                                          \
+  template <class Self>                                                                                      \
+  static constexpr std::size_t troupe_member_count() {                                                       \
+    if constexpr (requires { __builtin_structured_binding_size(Self); })                                     \
+      return __builtin_structured_binding_size(Self);                                                        \
+    return 0;                                                                                                \
   }                                                                                                          \
   static constexpr std::string_view type_name = name
 
@@ -34,7 +38,25 @@
   static constexpr std::uint8_t code = number;                                                               \
   TROUPE_FIELDS(name, __VA_ARGS__)
 
-#define TROUPE_VISIT_FIELD(depth, unused, member) visit(BOOST_PP_STRINGIZE(member), &Self::member);
+#define TROUPE_VISIT_FIELD(member) visit(#member, &Self::member);
+
+/// Expands `macro(item)` for each of up to 128 items. A macro cannot call itself, so the eighth step defers
+/// its call of the first, which the next scan of the text then expands.
+#define TROUPE_FOR_EACH(macro, ...) __VA_OPT__(TROUPE_RESCAN(TROUPE_STEP_1(macro, __VA_ARGS__)))
+#define TROUPE_STEP_1(macro, item, ...) macro(item) __VA_OPT__(TROUPE_STEP_2(macro, __VA_ARGS__))
+#define TROUPE_STEP_2(macro, item, ...) macro(item) __VA_OPT__(TROUPE_STEP_3(macro, __VA_ARGS__))
+#define TROUPE_STEP_3(macro, item, ...) macro(item) __VA_OPT__(TROUPE_STEP_4(macro, __VA_ARGS__))
+#define TROUPE_STEP_4(macro, item, ...) macro(item) __VA_OPT__(TROUPE_STEP_5(macro, __VA_ARGS__))
+#define TROUPE_STEP_5(macro, item, ...) macro(item) __VA_OPT__(TROUPE_STEP_6(macro, __VA_ARGS__))
+#define TROUPE_STEP_6(macro, item, ...) macro(item) __VA_OPT__(TROUPE_STEP_7(macro, __VA_ARGS__))
+#define TROUPE_STEP_7(macro, item, ...) macro(item) __VA_OPT__(TROUPE_STEP_8(macro, __VA_ARGS__))
+#define TROUPE_STEP_8(macro, item, ...)                                                                      \
+  macro(item) __VA_OPT__(TROUPE_AGAIN TROUPE_PARENTHESES(macro, __VA_ARGS__))
+#define TROUPE_AGAIN() TROUPE_STEP_1
+#define TROUPE_PARENTHESES ()
+#define TROUPE_RESCAN(...) TROUPE_SCAN_4(TROUPE_SCAN_4(TROUPE_SCAN_4(__VA_ARGS__)))
+#define TROUPE_SCAN_4(...) TROUPE_SCAN(TROUPE_SCAN(TROUPE_SCAN(TROUPE_SCAN(__VA_ARGS__))))
+#define TROUPE_SCAN(...) __VA_ARGS__
 
 namespace troupe {
 

@@ -4,6 +4,7 @@
 
 #include "protocol/snapshot_format.hpp"
 #include "protocol/state_machine.hpp"
+#include "protocol/whole_snapshot.hpp"
 
 #include <stdexcept>
 #include <type_traits>
@@ -25,9 +26,9 @@ template <class Machine>
 class small_state_machine : public state_machine {
  public:
   std::unique_ptr<snapshot_writer> take_snapshot() final {
-    auto snapshot = std::make_unique<writer>();
-    static_cast<const Machine&>(*this).save(snapshot->data);
-    return snapshot;
+    std::string snapshot;
+    static_cast<const Machine&>(*this).save(snapshot);
+    return std::make_unique<whole_snapshot_writer>(std::move(snapshot));
   }
   std::unique_ptr<raft::snapshot_reader>
   make_snapshot_reader_with(const state_machine_factory& make_state) const final {
@@ -43,39 +44,34 @@ class small_state_machine : public state_machine {
           "make_snapshot_reader needs a default constructor; call make_snapshot_reader_with");
   }
   void load_snapshot(raft::snapshot_reader& parsed) final {
-    static_cast<Machine&>(*this) = std::move(dynamic_cast<reader&>(parsed).machine);
+    static_cast<Machine&>(*this) = std::move(downcast<reader>(parsed).machine);
   }
 
  private:
   friend Machine; // only Machine may derive from this class
   small_state_machine() = default;
 
-  struct writer : snapshot_writer {
-    bool write_chunk(std::string& out, std::size_t bytes) override {
-      const auto chunk = std::string_view(data).substr(offset, bytes);
-      out += chunk;
-      offset += chunk.size();
-      return offset == data.size();
-    }
-    std::string data;
-    std::size_t offset = 0;
-  };
+  /// Checks the class, unless the program is compiled without RTTI.
+  template <class Derived, class Base>
+  static Derived& downcast(Base& object) {
+#if __cpp_rtti
+    return dynamic_cast<Derived&>(object);
+#else
+    return static_cast<Derived&>(object);
+#endif
+  }
 
-  struct reader : raft::snapshot_reader {
+  struct reader : whole_snapshot_reader {
     explicit reader(std::unique_ptr<state_machine> fresh)
-        : owner(std::move(fresh)), machine(dynamic_cast<Machine&>(*owner)) {}
-    std::optional<std::string> read(std::string_view chunk, bool is_last) override {
-      data.append(chunk);
-      if (!is_last)
-        return std::nullopt;
+        : owner(std::move(fresh)), machine(downcast<Machine>(*owner)) {}
+    std::optional<std::string> load(std::string_view snapshot) override {
       snapshot_parser in;
-      in.borrow(data.view(), true);
+      in.borrow(snapshot, true);
       machine.load(in);
       if (!in.is_at_end())
         in.fail("trailing data");
       return in.error();
     }
-    snapshot_buffer data;
     std::unique_ptr<state_machine> owner;
     Machine& machine;
   };

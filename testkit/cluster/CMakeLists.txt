@@ -27,6 +27,8 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     test_cluster.cpp
     test_registration.cpp
     trace_file.cpp
+    typed_cluster.cpp
+    typed_commands.cpp
     usage_checks.cpp
     checkers/agreement_checker.cpp
     checkers/commit_checker.cpp

@@ -1,0 +1,95 @@
+#pragma once
+// A `node` whose state machine is a struct. See docs/node.md.
+//
+//   troupe::typed_node<counter> node({.application = "counter",
+//                                     .name = "a",
+//                                     .initial_cluster = {{"a", "127.0.0.1:7101"}},
+//                                     .data = "data/a"});
+//   const std::expected<std::int64_t, troupe::failure> total = node.submit(get{}).get();
+
+#include "actors/node/node.hpp"
+#include "actors/node/typed_result.hpp"
+
+namespace troupe {
+
+/// It has all functions of `node`, and types those that take a command or show the state.
+template <class State>
+class typed_node : public node {
+  TROUPE_REPORT(typed::mistake_in<State>);
+
+ public:
+  /// `make_state` is optional. It must create a `typed_machine<State>`. `version` is raised to the highest
+  /// one that the types declare.
+  /// @throws std::invalid_argument also if a name repeats in the types, or a declared change is impossible
+  explicit typed_node(node_options options) : node(typed::with_program<State>(std::move(options))) {}
+
+  /// Like `node::submit`. The outcome is `no_effect` too if the command needs a version that the cluster has
+  /// not reached.
+  /// @param on_result  gets a `result_of<State, Command>`, once. It may be move-only
+  template <class Command, class Callback>
+  requires(!std::is_same_v<Callback, freshness>) void submit(const Command& cmd, Callback on_result) {
+    const auto sent = encode_command<State>(cmd);
+    node::submit(sent, typed_callback<Command>(sent, std::move(on_result)));
+  }
+  /// The same for a read, which may be stale.
+  template <class Command, class Callback>
+  void submit(const Command& cmd, freshness wanted, Callback on_result) {
+    const auto sent = encode_command<State>(cmd);
+    typed::require_read<State, Command>();
+    node::submit(sent, wanted, typed_callback<Command>(sent, std::move(on_result)));
+  }
+  /// The same two, with a future that never holds an exception.
+  template <class Command>
+  std::future<result_of<State, Command>> submit(const Command& cmd) {
+    return future_of(cmd);
+  }
+  template <class Command>
+  std::future<result_of<State, Command>> submit(const Command& cmd, freshness wanted) {
+    return future_of(cmd, wanted);
+  }
+
+  /// Like `node::with_state`.
+  /// @param function  gets a `const State&`, and optionally the `log_index` of its last entry
+  template <class Function>
+  std::future<reply> with_state(Function function, freshness wanted = freshness::linearizable) {
+    return node::with_state(typed::on_typed_state<State>(std::move(function)), wanted);
+  }
+
+ private:
+  template <class Command, class Callback>
+  static auto typed_callback(const command& sent, Callback on_result) {
+    static_assert(
+        std::is_invocable_v<Callback&, result_of<State, Command>>,
+        "troupe: the callback must take a troupe::result_of<State, Command>, which is a std::expected "
+        "of the reply and a troupe::failure");
+    return [sent, on_result = std::move(on_result)](const reply& received) mutable {
+      on_result(decode_reply<State, Command>(sent, received));
+    };
+  }
+
+  template <class Command, class... Freshness>
+  auto future_of(const Command& cmd, Freshness... wanted) {
+    std::promise<result_of<State, Command>> promise;
+    auto future = promise.get_future();
+    submit(cmd, wanted..., [promise = std::move(promise)](result_of<State, Command> result) mutable {
+      promise.set_value(std::move(result));
+    });
+    return future;
+  }
+};
+
+/// Like the functions of these names for a `state_machine`.
+template <class State>
+typed_loaded_state<State> load_directory(const std::filesystem::path& data, std::string_view application) {
+  return typed_loaded_state<State>(load_directory(data, application, make_typed_machine<State>));
+}
+template <class State>
+typed_loaded_state<State> load_backup(const std::filesystem::path& file, std::string_view application) {
+  return typed_loaded_state<State>(load_backup(file, application, make_typed_machine<State>));
+}
+template <class State>
+void restore(const node_options& options, typed_loaded_state<State> state) {
+  restore(typed::with_program<State>(options), loaded_state(std::move(state)));
+}
+
+} // namespace troupe

@@ -1,0 +1,222 @@
+#include "protocol/quote.hpp"
+#include "protocol/typed/schema.hpp"
+#include "protocol/typed/values.hpp"
+
+#include <cmath>
+#include <limits>
+
+namespace troupe::typed {
+
+namespace {
+
+template <class T>
+void store_as(char* object, T value) {
+  std::memcpy(object, &value, sizeof value);
+}
+
+class decoder {
+ public:
+  decoder(std::size_t layout, std::string_view data) : layout_(layout), in_(data) {}
+
+  void read_all(const arranged_type& of, char* value) {
+    try {
+      read(of, value);
+      in_.expect_end();
+    } catch (const unreadable& error) {
+      if (!field_)
+        throw;
+      throw unreadable(std::string(error.what()) + ", at the field " + quote(field_->name));
+    }
+  }
+
+ private:
+  /// Each item gives back the bytes that its container has set aside for it.
+  struct parts_reader final : part_visitor {
+    parts_reader(decoder& parent, const arranged_type& whole) : owner(&parent), of(&whole) {}
+    void visit(std::size_t part, void* first, std::size_t count) override {
+      const auto& item = *of->parts[part].of;
+      if (is_container(of->what))
+        owner->read_items(item, static_cast<char*>(first), count);
+      else if (item.what != kind::nothing || of->what == kind::converted)
+        owner->read(item, static_cast<char*>(first));
+    }
+    decoder* owner;
+    const arranged_type* of;
+  };
+
+  /// Reads `count` adjacent objects. The most common kinds need no call.
+  [[gnu::always_inline]] void read(const arranged_type& of, char* first, std::size_t count = 1) {
+    if (count == 1 && of.what == kind::string)
+      *reinterpret_cast<std::string*>(first) = in_.text();
+    else if (count == 1 && of.what == kind::unsigned_integer && of.bytes == sizeof(std::uint64_t))
+      store_as(first, in_.number());
+    else
+      read_any(of, first, count);
+  }
+
+  void read_items(const arranged_type& of, char* first, std::size_t count) {
+    const auto min_bytes = of.layouts[layout_].min_bytes;
+    if (of.parts.empty()) {
+      set_aside_ -= count * min_bytes;
+      return read(of, first, count);
+    }
+    for (; count > 0; --count, first += of.bytes) {
+      set_aside_ -= min_bytes;
+      read_any(of, first, 1);
+    }
+  }
+
+  void read_any(const arranged_type& of, char* first, std::size_t count) {
+    switch (of.what) {
+    case kind::byte:
+      return read_raw(first, count);
+    case kind::signed_integer:
+      return read_integers<std::int16_t, std::int32_t, std::int64_t>(of.bytes, first, count);
+    case kind::unsigned_integer:
+      return read_integers<std::uint16_t, std::uint32_t, std::uint64_t>(of.bytes, first, count);
+    case kind::floating:
+      return of.bytes == sizeof(float) ? read_numbers<float>(first, count)
+                                       : read_numbers<double>(first, count);
+    case kind::record:
+    case kind::tuple:
+    case kind::duration:
+      for (; count > 0; --count, first += of.bytes)
+        read_record(of, first);
+      return;
+    default:
+      for (; count > 0; --count, first += of.bytes)
+        read_other(of, first);
+    }
+  }
+
+  void read_raw(char* first, std::size_t count) { in_.raw(count).copy(first, count); }
+
+  template <class Short, class Medium, class Long>
+  void read_integers(std::size_t bytes, char* first, std::size_t count) {
+    if (bytes == sizeof(Long))
+      read_numbers<Long>(first, count);
+    else if (bytes == sizeof(Medium))
+      read_numbers<Medium>(first, count);
+    else if (bytes == sizeof(Short))
+      read_numbers<Short>(first, count);
+    else
+      read_raw(first, count);
+  }
+
+  template <class T>
+  void read_numbers(char* first, std::size_t count) {
+    auto in = in_; // a store through `first` could change a member
+    for (; count > 0; --count, first += sizeof(T)) {
+      if constexpr (std::is_floating_point_v<T>) {
+        constexpr T only_nan = std::numeric_limits<T>::quiet_NaN();
+        T value;
+        const auto bytes = in.raw(sizeof value);
+        std::memcpy(&value, bytes.data(), sizeof value);
+        if (std::isnan(value) &&
+            bytes != std::string_view(reinterpret_cast<const char*>(&only_nan), sizeof value))
+          byte_reader::fail("a number is malformed");
+        store_as(first, value);
+      } else {
+        const auto number = in.number(std::numeric_limits<std::make_unsigned_t<T>>::max());
+        store_as(first, std::is_signed_v<T> ? static_cast<T>(from_zigzag(number)) : static_cast<T>(number));
+      }
+    }
+    in_ = in;
+  }
+
+  void read_record(const arranged_type& of, char* value) {
+    const auto& chosen = of.layouts[layout_];
+    const auto* const outer = field_;
+    if (chosen.stored.empty())
+      in_.number(0);
+    for (const auto* field : chosen.stored) {
+      field_ = of.what == kind::record ? field : outer;
+      read(*field->of, value + field->position);
+    }
+    field_ = outer;
+    for (const auto* field : chosen.omitted)
+      decode_value(*field->of, field->absent_layout, field->absent_data, value + field->position);
+  }
+
+  void read_other(const arranged_type& of, char* value) {
+    if (of.what == kind::string)
+      *reinterpret_cast<std::string*>(value) = in_.text();
+    else if (of.what == kind::boolean)
+      store_as(value, in_.number(1) == 1);
+    else if (of.what == kind::enumeration)
+      read_enumerator(of, value);
+    else if (of.what == kind::array && of.source->number > 0)
+      read(*of.parts[0].of, value, of.source->number);
+    else if (of.what == kind::array || of.what == kind::nothing)
+      in_.number(0);
+    else if (of.what == kind::converted)
+      read_converted(of, value);
+    else
+      build(of, value, is_choice(of.what) ? read_choice(of) : read_count(of));
+  }
+
+  void read_enumerator(const arranged_type& of, char* value) {
+    const auto& named = of.layouts[layout_].stored;
+    const auto index = in_.number(named.size());
+    const auto bits =
+        index < named.size() ? named[index]->position : in_.number(UINT64_MAX >> (64 - 8 * of.bytes));
+    std::memcpy(value, &bits, of.bytes);
+    if (const auto* const taken = index == named.size() ? enumerator_of(of, value) : nullptr)
+      throw unreadable("the stored number " + std::to_string(bits) +
+                       " had no name, but is now the enumerator " + quote(taken->name));
+  }
+
+  std::size_t read_choice(const arranged_type& of) {
+    const auto& stored = of.layouts[layout_].stored;
+    const auto index = in_.number();
+    if (index >= stored.size())
+      byte_reader::fail("it has an unknown alternative");
+    return static_cast<std::size_t>(stored[index] - of.parts.data());
+  }
+
+  /// Refuses a count that the input cannot fill, besides the items that the outer containers still lack.
+  std::size_t read_count(const arranged_type& of) {
+    const auto count = in_.number();
+    std::size_t item_bytes = 0;
+    for (const auto& item : of.parts)
+      item_bytes += item.of->layouts[layout_].min_bytes;
+    const auto available = in_.rest().size() - std::min(set_aside_, in_.rest().size());
+    if (count > available || count * item_bytes > available)
+      byte_reader::fail("it has fewer items than it says");
+    set_aside_ += count * item_bytes;
+    return count;
+  }
+
+  void build(const arranged_type& of, char* value, std::size_t size) {
+    const nesting level(depth_);
+    parts_reader visitor(*this, of);
+    if (!of.source->build(value, size, visitor))
+      throw unreadable("a key occurs twice");
+  }
+
+  void read_converted(const arranged_type& of, char* value) {
+    try {
+      build(of, value, 0);
+    } catch (const unreadable&) {
+      throw;
+    } catch (const std::bad_alloc&) { // another member may have the memory, so this is no refusal
+      throw;
+    } catch (const std::exception& error) {
+      throw unreadable("stored_as has refused a value: " + printable(error.what(), 200));
+    }
+  }
+
+  std::size_t layout_;
+  byte_reader in_;
+  std::size_t depth_ = 0;
+  std::size_t set_aside_ = 0; ///< the least input for the items that have been counted, but not read
+  const arranged_part* field_ = nullptr; ///< the innermost one that is being read
+};
+
+} // namespace
+
+void decode_value(const arranged_type& of, std::size_t layout, std::string_view data, void* value) {
+  decoder(layout, data).read_all(of, static_cast<char*>(value));
+}
+
+} // namespace troupe::typed

@@ -1,0 +1,27 @@
+#pragma once
+// The doctest fixture for a struct:
+//
+//   TEST_CASE_FIXTURE(troupe::testkit::typed_fixture<counter>, "a total survives its leader") {
+//     execute(add{5});
+//     crash_leader();
+//     CHECK(execute(get{}) == 5);
+//   }
+
+#include "testkit/cluster/doctest_fixture.hpp"
+#include "testkit/cluster/typed_cluster.hpp"
+
+namespace troupe::testkit {
+
+/// A `typed_cluster` that verifies itself, like `cluster_fixture`.
+template <class State, std::size_t Replicas = 3, std::uint64_t Seed = 1>
+using typed_fixture = cluster_fixture<Replicas, Seed, typed_cluster<State>>;
+
+} // namespace troupe::testkit
+
+/// A failed check shows a result with the names of its fields.
+template <class Reply>
+struct doctest::StringMaker<std::expected<Reply, troupe::failure>> {
+  static String convert(const std::expected<Reply, troupe::failure>& result) {
+    return troupe::show(result).c_str();
+  }
+};
