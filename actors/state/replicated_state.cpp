@@ -41,7 +41,9 @@ void replicated_state::set_last_snapshot(log_index index, const raft::snapshot_d
 void replicated_state::begin_load(const install_snapshot& message) {
   pending_.reset();
   hashing_.reset();
-  load_ = {{message.snapshot}, state_.make_snapshot_reader(), std::nullopt};
+  // GCC 16.2 destroys a member in nested braces twice if a later initializer throws, as this call may.
+  auto reader = state_.make_snapshot_reader();
+  load_ = {{message.snapshot}, std::move(reader), std::nullopt};
   // A node that stopped on a checksum mismatch must detect it again after a restart.
   if (!message.is_from_leader)
     load_->hasher.emplace();

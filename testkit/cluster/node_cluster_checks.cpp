@@ -86,8 +86,9 @@ std::optional<replay::violation> node_cluster::explain_mismatches(const replay::
 
 /// It depends on the code of the sessions. `check_order_of_writes` does not.
 node_cluster::executed_writes node_cluster::replay_sessions() const {
-  executed_writes result{{{}, committed(), {}},
-                         replay::compared_programs({programs_.begin(), programs_.end()})};
+  // GCC 16.2 destroys a member in nested braces twice if a later initializer throws, as `make_state` may.
+  replay::compared_programs programs({programs_.begin(), programs_.end()});
+  executed_writes result{{{}, committed(), {}}, std::move(programs)};
   actors::node_state replayed([&] { return std::make_unique<all_programs>(result.programs); });
   replayed.set_founders(founders());
   result.run.versions.set_from({}, first_version_);
