@@ -131,10 +131,7 @@ instant applier::take_step(work_kind kind, instant began_at) {
     progress_.loading() ? load_part() : check_offered_part();
     break;
   case work_kind::snapshot:
-    if (auto deletion = progress_.abandon_dropped_views()) // its answer begins the next attempt
-      send(actors_->log_store, std::move(*deletion));
-    else
-      send(actors_->log_store, progress_.write_part());
+    write_snapshot_part();
     break;
   case work_kind::backup:
     if (!backup_->advance(*state_, progress_))
@@ -251,11 +248,11 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
 void applier::apply_control_entry(const raft::entry& entry) {
   const auto recorded = state_->replies().hashes().recorded;
   if (const auto mismatch = state_->apply_control_entry(entry))
-    throw differing_replies_error(mismatch->after, mismatch->last);
+    stop_for_replies(*mismatch);
   // Only a majority's hash overrides the one that this node has stored.
   const auto& undecided = state_->replies().disagreement();
   if (const auto& doubt = replay_.doubt(); doubt && undecided && undecided->last > doubt->after)
-    throw differing_replies_error(doubt->after, doubt->last);
+    stop_for_replies(*doubt);
   if (const auto mark = state_->replies().hashes().recorded; mark != recorded) {
     if (undecided && undecided->last == mark)
       on_tie(mark);
@@ -279,7 +276,8 @@ void applier::answer_executed_writes(std::uint64_t last_number, bool is_disputed
     if (!waiting)
       send(actors_->supervisor, admin_executed{ticket, node_state::admin_result_of(*held)});
     else if (is_disputed)
-      answer(ticket, *waiting, {outcome::unknown, reply_is_disputed});
+      answer(ticket, *waiting,
+             {outcome::unknown, with_sentence(reply_is_disputed, state_->unreadable_entry())});
     else
       answer(ticket, *waiting, *held ? reply{outcome::ok, **held} : reply{outcome::unknown, reply_too_large});
   }
@@ -365,7 +363,7 @@ void applier::count_finished(read_queue& queue, const submission& request) {
 }
 
 void applier::run_task(const submission& request) {
-  if (request.task->wanted != freshness::stale)
+  if (request.wanted != freshness::stale)
     store_notes();
   if (!request.caller->claim())
     return;

@@ -106,6 +106,7 @@ class applier : public actor_base<applier_actor, node_handles> {
   void run_held_reads_again();
   void on_tie(log_index mark);
   void stop_if_doubt_remains();
+  [[noreturn]] void stop_for_replies(index_range differing) const;
 
   // ---- reads
   bool is_due(const indexed_read& read, instant at) const;
@@ -126,6 +127,7 @@ class applier : public actor_base<applier_actor, node_handles> {
   void load_part();
   void on_snapshot_loaded();
   void begin_snapshot_if_due();
+  void write_snapshot_part();
   void on_snapshot_written(const snapshot_written& response);
   void report_snapshot(bool has_failed, bool is_out_of_space);
   void begin_hash(const request_id& comparison);

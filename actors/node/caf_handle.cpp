@@ -66,10 +66,9 @@ class node_proxy : public node_proxy_actor::base {
 
   behavior_type make_behavior() override {
     address_->actor = address();
-    return {[this](command& cmd) {
-              return begin([&](auto done) { node_->submit_for_actor(std::move(cmd), done); });
-            },
+    return {[this](command& cmd) { return submit(cmd, freshness::linearizable); },
             [this](actors::call_answered& answer) { calls_.finish(answer.number, std::move(answer.result)); },
+            [this](command& cmd, freshness wanted) { return submit(cmd, wanted); },
             [this](node_call::status) { return node_->status(); },
             [this](node_call::watch_status& call) { add_listener(std::move(call.listener)); },
             [this](node_call::with_state& call) {
@@ -174,6 +173,9 @@ class node_proxy : public node_proxy_actor::base {
   caf::typed_response_promise<reply> begin(Start start) {
     start(answer_with<actors::call_answered>(++last_number_));
     return calls_.add(last_number_, *this);
+  }
+  caf::typed_response_promise<reply> submit(command& cmd, freshness wanted) {
+    return begin([&](auto done) { node_->submit_for_actor(std::move(cmd), wanted, done); });
   }
 
   state_function until_exit(state_function function) const {

@@ -25,11 +25,13 @@ template <class Request, class Response>
 using caf_request = caf::result<Response>(Request);
 template <class Message>
 using caf_message = caf::result<void>(Message);
+using caf_request_with_freshness = caf::result<reply>(command, freshness);
 #else
 template <class Request, class Response>
 using caf_request = typename caf::replies_to<Request>::template with<Response>;
 template <class Message>
 using caf_message = caf::reacts_to<Message>;
+using caf_request_with_freshness = caf::replies_to<command, freshness>::with<reply>;
 #endif
 
 /// An actor of yours that is sent the status of a node.
@@ -68,12 +70,15 @@ struct compare_states {};
 /// processes. CAF does not authenticate those, so whoever reaches that port can submit any command.
 using node_handle = caf::typed_actor<caf_request<command, reply>>;
 
-/// An actor that offers the whole node, within its process. It converts to a `node_handle`.
-using node_admin_handle = node_handle::extend<
-    caf_request<node_call::status, node_status>, caf_message<node_call::watch_status>,
-    caf_request<node_call::with_state, reply>, caf_request<node_call::transfer_leadership, reply>,
-    caf_request<node_call::backup, reply>, caf_request<node_call::snapshot, reply>,
-    caf_request<node_call::remove_member, reply>, caf_request<node_call::compare_states, state_comparison>>;
+/// An actor that offers the whole node, within its process. It converts to a `node_handle`. It also
+/// takes a command together with a `freshness`, as `node::submit` does.
+using node_admin_handle =
+    node_handle::extend<caf_request_with_freshness, caf_request<node_call::status, node_status>,
+                        caf_message<node_call::watch_status>, caf_request<node_call::with_state, reply>,
+                        caf_request<node_call::transfer_leadership, reply>,
+                        caf_request<node_call::backup, reply>, caf_request<node_call::snapshot, reply>,
+                        caf_request<node_call::remove_member, reply>,
+                        caf_request<node_call::compare_states, state_comparison>>;
 
 /// Spawns an actor in your system that submits commands to the node, in the order in which it gets them. It
 /// ends when no handle to it is left, and no request is pending. If it is told to exit, it answers the
@@ -142,6 +147,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::backup)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::snapshot)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::remove_member)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::compare_states)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::freshness)
 
 #if __has_include(<caf/anon_mail.hpp>)
 // The first two ids travel between processes, so they must not change.
@@ -158,5 +164,6 @@ CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::backup))
 CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::snapshot))
 CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::remove_member))
 CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::compare_states))
+CAF_ADD_TYPE_ID(troupe_node, (troupe::freshness))
 CAF_END_TYPE_ID_BLOCK(troupe_node)
 #endif

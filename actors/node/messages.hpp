@@ -247,6 +247,7 @@ struct replies_changed {
   std::optional<index_range> disagreement = {}; ///< see `reply_ledger`
   bool is_waiting = true;                       ///< see `reply_quorum`
   std::vector<replica_id> dissenters = {}; ///< the voters with other replies, while neither has a majority
+  std::string unreadable_entry = {};       ///< see `state_machine`; only with a disagreement or dissenters
   bool operator==(const replies_changed&) const = default;
   TROUPE_FIELDS("replies_changed", vote, version, disagreement, is_waiting, dissenters);
 };

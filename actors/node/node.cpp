@@ -43,11 +43,17 @@ node::node(node_options options) {
 
 node::~node() { process_->shut_down(); }
 
-void node::submit(command cmd, std::function<void(reply)> on_reply) {
-  process_->submit(std::move(cmd), std::move(on_reply));
+void node::submit(command cmd, std::move_only_function<void(reply)> on_reply) {
+  process_->submit(std::move(cmd), freshness::linearizable, std::move(on_reply));
 }
 
-std::future<reply> node::submit(command cmd) { return process_->submit(std::move(cmd)); }
+void node::submit(command cmd, freshness wanted, std::move_only_function<void(reply)> on_reply) {
+  process_->submit(std::move(cmd), wanted, std::move(on_reply));
+}
+
+std::future<reply> node::submit(command cmd, freshness wanted) {
+  return process_->submit(std::move(cmd), wanted);
+}
 
 std::future<reply> node::remove_member(std::string_view name) {
   return future_of([&](const auto& done) { process_->remove_member(name, done); });
@@ -81,9 +87,9 @@ bool node::wait_until_ready(std::chrono::milliseconds timeout) const {
 
 node_status node::status() const { return process_->status(); }
 
-std::function<void(command, std::function<void(reply)>)> node::submitter() const {
-  return [target = process_](command cmd, std::function<void(reply)> on_reply) {
-    target->submit(std::move(cmd), std::move(on_reply));
+std::function<void(command, std::move_only_function<void(reply)>)> node::submitter() const {
+  return [target = process_](command cmd, std::move_only_function<void(reply)> on_reply) {
+    target->submit(std::move(cmd), freshness::linearizable, std::move(on_reply));
   };
 }
 

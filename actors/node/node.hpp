@@ -19,18 +19,35 @@
 #include <future>
 #include <map>
 #include <memory>
+#include <ranges>
 #include <stdexcept>
 #include <string>
 
 namespace troupe {
 
-/// The addresses of members, by name. Unlike a plain map, it refuses a list that repeats a name.
+/// The addresses of members, by name. It is built like a map, but throws `std::invalid_argument` if the list
+/// repeats a name.
 struct member_addresses : std::map<std::string, std::string> {
   member_addresses() = default;
   member_addresses(map addresses) : map(std::move(addresses)) {}
-  /// @throws std::invalid_argument
-  member_addresses(std::initializer_list<value_type> list) : map(list) {
-    if (size() != list.size())
+  member_addresses(std::initializer_list<value_type> list, key_compare = {}, const allocator_type& = {})
+      : member_addresses(list.begin(), list.end()) {}
+  template <class Iterator>
+  requires requires(Iterator next) { value_type(*next); }
+  member_addresses(Iterator first, Iterator last, key_compare = {}, const allocator_type& = {}) {
+    for (; first != last; ++first)
+      add_new(value_type(*first));
+  }
+  template <std::ranges::input_range Range>
+  requires std::constructible_from<value_type, std::ranges::range_reference_t<Range>>
+  member_addresses(std::from_range_t, Range&& members, key_compare = {}, const allocator_type& = {}) {
+    for (auto&& member : members)
+      add_new(value_type(member));
+  }
+
+ private:
+  void add_new(value_type member) {
+    if (!insert(std::move(member)).second)
       throw std::invalid_argument("node_options.initial_cluster: lists a name twice");
   }
 };
@@ -43,7 +60,7 @@ struct node_options {
   std::string application;
   /// Creates the state machine in its initial state, as for `test_cluster` and `run_chaos`. It is called more
   /// than once, and on several threads. `actors::make_key_value_store` gives a map of strings.
-  state_machine_factory make_state;
+  state_machine_factory make_state{};
   /// The name of this node, which must be a key of `initial_cluster`.
   std::string name;
   /// The `HOST:PORT` of each member, by its name; 1 to 21 of them. If all have empty directories and the same
@@ -109,9 +126,9 @@ struct node_options {
 ///
 /// A node is a guest in your process: it installs no signal handler, prints nothing, and never ends the
 /// process. If the disk fails, or the state machine throws in `apply`, `save` or while it loads its state,
-/// the node stops, and `status` says why. It also stops if `apply` returns other replies than a majority's,
-/// or than before a restart. If the process runs out of file descriptors, the node waits until it has some
-/// again.
+/// the node stops, and `status` says why, with the call, the index and the command. It also stops if `apply`
+/// returns other replies than a majority's, or than before a restart. If the process runs out of file
+/// descriptors, the node waits until it has some again.
 ///
 /// Your code runs on these threads. Those of the node block all signals but faults.
 ///
@@ -168,9 +185,12 @@ class node {
   ///
   /// @param on_reply  called once. If the node refuses the command at once, because it is empty or too large,
   ///   too many are pending or the node has stopped, that happens on the caller's thread
-  void submit(command cmd, std::function<void(reply)> on_reply);
+  void submit(command cmd, std::move_only_function<void(reply)> on_reply);
+  /// The same, with a choice. A stale read needs no leader: it runs on this node's current state, however old
+  /// that is, and gets the log time of its last entry. A write with `freshness::stale` is refused at once.
+  void submit(command cmd, freshness wanted, std::move_only_function<void(reply)> on_reply);
   /// The same, with a future that never holds an exception. A callback may wait for it.
-  std::future<reply> submit(command cmd);
+  std::future<reply> submit(command cmd, freshness wanted = freshness::linearizable);
 
   /// Removes a member, which may be the leader or this node. That member stops by itself. Does not block.
   ///
@@ -224,7 +244,7 @@ class node {
 
   /// Returns a function that submits like `submit`, and that may outlive the node. It then refuses all
   /// commands, on the caller's thread, and ends a chain of callbacks as the destructor does.
-  std::function<void(command, std::function<void(reply)>)> submitter() const;
+  std::function<void(command, std::move_only_function<void(reply)>)> submitter() const;
 
  private:
   friend class node_proxy;
@@ -238,14 +258,14 @@ class node {
 /// It loads the snapshot and executes the whole log. The result can therefore include writes that were never
 /// acknowledged. It lacks acknowledged ones that this node had not got. If the replies differ from the
 /// acknowledged ones, it loads all the same, and sets `problem`, for which `restore` refuses it.
-/// @throws std::runtime_error if the directory is in use, damaged, or not that of this application, and
-///   whatever the state machine throws
+/// @throws std::runtime_error if the directory is in use, damaged, or not that of this application, or if the
+///   state machine throws. That exception is then nested, for `std::rethrow_if_nested`
 loaded_state load_directory(const std::filesystem::path& data, std::string_view application,
                             const state_machine_factory& make_state);
 
 /// Reads a file that `node::backup` has written, of this or an earlier version.
-/// @throws std::runtime_error if it is unreadable, truncated, damaged or not of this application, and
-///   whatever the state machine throws
+/// @throws std::runtime_error if it is unreadable, truncated, damaged or not of this application, or if the
+///   state machine throws. That exception is then nested
 loaded_state load_backup(const std::filesystem::path& file, std::string_view application,
                          const state_machine_factory& make_state);
 

@@ -27,15 +27,24 @@ inline std::string in_entries(std::string_view problem, log_index after, log_ind
   return fmt::format("{}, between the indexes {} and {} of the log", problem, after.value + 1, last.value);
 }
 
-inline std::runtime_error differing_replies_error(log_index after, log_index last) {
-  return std::runtime_error(
-      in_entries(replies_differ, after, last) +
-      ". Start the program that most members ran when those entries were written. If the other members still "
+/// Appends a sentence to a problem, unless that sentence is empty.
+inline std::string with_sentence(std::string problem, std::string_view sentence) {
+  if (!sentence.empty())
+    problem.append(problem.ends_with('.') ? " " : ". ").append(sentence);
+  return problem;
+}
+
+/// @param unreadable_entry  the result of `node_state::unreadable_entry`
+inline std::runtime_error differing_replies_error(log_index after, log_index last,
+                                                  std::string_view unreadable_entry) {
+  return std::runtime_error(with_sentence(
+      with_sentence(in_entries(replies_differ, after, last), unreadable_entry),
+      "Start the program that most members ran when those entries were written. If the other members still "
       "serve, they have every acknowledged write: use theirs, even if it is newer, and if that stops too, an "
       "empty directory. A program that changes apply must raise node_options.version, and keep the old "
       "behaviour while context.version is lower. If no program can replay the log, apply is not "
       "deterministic: stop all nodes, and restore the result of load_directory that has the highest term and "
-      "index, after clearing its problem");
+      "index, after clearing its problem"));
 }
 
 inline std::runtime_error older_program_error(std::uint32_t program, std::uint32_t cluster) {
@@ -45,13 +54,13 @@ inline std::runtime_error older_program_error(std::uint32_t program, std::uint32
       program_is_older, program, cluster));
 }
 
-inline std::runtime_error unloadable_snapshot_error(std::string_view sender, std::string_view error) {
-  return std::runtime_error(fmt::format("cannot load the snapshot that {0} has sent ({1}), so this node has "
-                                        "kept its log. If {0} runs a program "
-                                        "that saves a new format before context.version has risen, start "
-                                        "that program here too, or transfer the "
-                                        "leadership to a member that runs this one",
-                                        sender, error));
+inline std::runtime_error unloadable_snapshot_error(std::string_view sender, log_index index,
+                                                    std::string_view error) {
+  return std::runtime_error(fmt::format(
+      "cannot load the snapshot that {0} has sent for index {1} ({2}), so this node has kept its log. If {0} "
+      "runs a program that saves a new format before context.version has risen, start that program here too, "
+      "or transfer the leadership to a member that runs this one",
+      sender, index.value, error));
 }
 
 /// Appends a problem to those of a status, unless it is empty.

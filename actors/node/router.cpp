@@ -124,11 +124,11 @@ void node_router::after_message() {
                 "directory, or the members were restarted with older copies of theirs");
     return quit();
   }
-  const bool may_begin =
-      conditions_.is_replay_compared && conditions_.conflict.empty() && settings_.has_room_for_replies();
+  const bool has_room = settings_.has_room_for_replies();
+  const bool may_begin = conditions_.is_replay_compared && conditions_.conflict.empty() && has_room;
   poll_writes(may_begin && !conditions_.holds_writes);
   poll_reads(reads_, may_begin);
-  poll_reads(stale_reads_, true);
+  poll_reads(stale_reads_, has_room);
   pass_requests_to_raft();
   for (auto& batch : outbox_)
     send(actors_->network, std::move(batch));
@@ -144,7 +144,7 @@ void node_router::after_message() {
 void node_router::on_submission(submission& request) {
   if (!request.is_read)
     forwarder_.submit(std::move(request));
-  else if (!request.task || request.task->wanted != freshness::stale)
+  else if (request.wanted != freshness::stale)
     reads_.submit(std::move(request));
   else
     stale_reads_.submit_indexed({.request = std::move(request),

@@ -58,7 +58,6 @@ class backup_sink {
 /// before it begins, so no function runs after a timeout. The caller of a backup gets `ok` once that has
 /// begun.
 struct state_task {
-  freshness wanted = freshness::linearizable;
   // It has one of these. Only the thread that has claimed the caller may use them.
   state_function function{};
   std::shared_ptr<backup_sink> backup{};
@@ -68,6 +67,7 @@ using state_task_ptr = std::shared_ptr<state_task>;
 struct submission {
   troupe::command command = {};
   bool is_read = false;
+  freshness wanted = freshness::linearizable; ///< of a read
   // At most one of these takes the place of the command.
   std::optional<admin_operation> admin = {};
   state_task_ptr task = {};                   ///< it counts as a read
@@ -90,6 +90,9 @@ struct failed_request {
   caller_ptr caller; ///< null for an administrative operation, which the supervisor answers
   reply result;
 };
+
+inline constexpr const char* write_cannot_be_stale =
+    "the command is a write, and only a read can have freshness::stale";
 
 /// Why a request has timed out while it waited for the leader.
 constexpr const char* timeout_reason(replica_id leader) {

@@ -99,7 +99,7 @@ struct state_comparison {
 /// The argument of `node::with_state`. It gets the state machine, and the index of the last entry in it.
 using state_function = std::function<void(const state_machine&, log_index)>;
 
-/// Which state `node::with_state` may show.
+/// Which state a read, or `node::with_state`, may see.
 enum class freshness {
   linearizable, ///< it has every write that was acknowledged before the call
   stale         ///< it is this node's current one, however old. That needs no leader

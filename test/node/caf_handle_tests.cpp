@@ -13,13 +13,13 @@
 namespace troupe::test::caf_handle_test {
 
 struct actor_fixture {
-  template <class Handle, class Message>
-  auto request(const Handle& to, Message message) {
+  template <class Handle, class... Message>
+  auto request(const Handle& to, Message... message) {
     const std::chrono::milliseconds timeout(hang_timeout_ms / 2);
 #if __has_include(<caf/anon_mail.hpp>)
-    return self->mail(std::move(message)).request(to, timeout);
+    return self->mail(std::move(message)...).request(to, timeout);
 #else
-    return self->request(to, timeout, std::move(message));
+    return self->request(to, timeout, std::move(message)...);
 #endif
   }
   template <class Result, class Pending>
@@ -29,9 +29,9 @@ struct actor_fixture {
                                [](const caf::error&) { FAIL_CHECK("CAF has given the request up"); });
     return result;
   }
-  template <class Result = reply, class Handle, class Message>
-  Result ask(const Handle& to, Message message) {
-    return await<Result>(request(to, std::move(message)));
+  template <class Result = reply, class Handle, class... Message>
+  Result ask(const Handle& to, Message... message) {
+    return await<Result>(request(to, std::move(message)...));
   }
 
   caf::actor_system_config config;
@@ -67,6 +67,8 @@ TEST_CASE_FIXTURE(node_fixture, "an admin handle offers every call, at the leade
     const auto at = (start_all() + offset) % size;
     const auto handle = spawn_admin_handle(app.system, *nodes.at(at));
     CHECK(app.ask(node_handle(handle), command{"SET", "k", name_of(at)}).outcome == outcome::ok);
+    CHECK(app.ask(handle, command{"GET", "k"}, freshness::stale).value == name_of(at));
+    CHECK(app.ask(handle, command{"DEL", "k"}, freshness::stale).outcome == outcome::no_effect);
     CHECK(app.ask<node_status>(handle, node_call::status{}).members.size() == size);
     log_index seen;
     CHECK(app.ask(handle, node_call::with_state{[&](const state_machine&, log_index index) { seen = index; }})

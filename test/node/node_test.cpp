@@ -273,10 +273,14 @@ TEST_CASE_FIXTURE(unruly_fixture, "node: an apply that hangs costs its node the 
 TEST_CASE_FIXTURE(unruly_fixture, "node: an apply that throws stops its node, and the others go on") {
   const auto first = start_all();
   const auto other = (first + 1) % size;
-  CHECK(execute(first, {"THROW", name_of(first)}) == "unknown: the node has stopped: applier: out of ink");
+  const auto answer = execute(first, {"THROW", name_of(first)});
+  const auto reason = nodes.at(first)->status().problem;
+  CHECK(reason.starts_with("applier: cannot execute the command at index "));
+  CHECK(reason.contains(", THROW " + name_of(first) + ": apply has thrown: out of ink"));
+  CHECK(answer == "unknown: the node has stopped: " + reason);
   CHECK(nodes.at(first)->status().phase == node_phase::stopped);
   CHECK_FALSE(nodes.at(first)->wait_until_ready());
-  CHECK(execute(first, {"GET"}) == "no_effect: the node has stopped: applier: out of ink");
+  CHECK(execute(first, {"GET"}) == "no_effect: the node has stopped: " + reason);
   CHECK(execute(other, {"ADD"}) == "2");
   nodes.at(first).reset();
   CHECK(*stops == 1);
@@ -301,7 +305,8 @@ TEST_CASE_FIXTURE(unruly_fixture, "node: a snapshot that cannot be loaded does n
   controls->throws_in_load = true;
   nodes[0].emplace(options_of(0, 1));
   execute(0, {"ADD", std::string(2'000, 'x')});
-  await_problem(0, "cannot load its own snapshot (it has thrown: cannot read), so the log keeps growing");
+  await_problem(0, "cannot load its own snapshot (load has thrown: cannot read (std::runtime_error)), so the "
+                   "log keeps growing");
   nodes[0].emplace(options_of(0, 1));
   CHECK(execute(0, {"GET"}) == "1");
   await_problem(0, "cannot load its own snapshot");
@@ -367,9 +372,45 @@ TEST_CASE_FIXTURE(unruly_fixture, "node: replies that wait for their callbacks h
   alone.submit({"GET"}, [released = release.get_future().share()](const reply&) { released.wait(); });
   alone.submit({"GET", "200000"}, [](const reply&) {});
   alone.submit({"GET"}).wait(); // the large reply has arrived
+  auto stale = alone.submit({"GET"}, freshness::stale);
   CHECK(alone.submit({"ADD"}).get().outcome == outcome::no_effect);
+  CHECK(stale.get().outcome == outcome::no_effect);
   release.set_value();
   CHECK(text_of(alone.submit({"GET"}).get()) == "0");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "node: a callback need not be copyable") {
+  node alone(options_of(0, 1));
+  std::vector<std::future<reply>> replies;
+  const auto callback = [&] {
+    std::promise<reply> promise;
+    replies.push_back(promise.get_future());
+    return [own = std::move(promise)](reply result) mutable { own.set_value(std::move(result)); };
+  };
+  alone.submit({"SET", "k", "v"}, callback());
+  replies.back().wait();
+  alone.submit({"GET", "k"}, callback());
+  alone.submit({"GET", "k"}, freshness::stale, callback());
+  alone.submitter()({"GET", "k"}, callback());
+  for (auto& next : replies | std::views::drop(1))
+    CHECK(next.get().value == "v");
+  static_assert(std::convertible_to<decltype(alone.submitter()),
+                                    std::function<void(command, std::function<void(reply)>)>>);
+}
+
+TEST_CASE_FIXTURE(node_fixture, "node: a stale read needs no leader, and a write cannot be stale") {
+  const auto survivor = start_all();
+  auto& alone = *nodes.at(survivor);
+  CHECK(alone.submit({"SET", "k", "v"}, freshness::linearizable).get().outcome == outcome::ok);
+  CHECK(text_of(alone.submit({"SET", "k", "w"}, freshness::stale).get()) ==
+        "no_effect: the command is a write, and only a read can have freshness::stale");
+  for (std::size_t n = 0; n < size; ++n)
+    if (n != survivor)
+      nodes.at(n).reset();
+  await_problem(survivor, "this node knows no leader");
+  auto linearizable = alone.submit({"GET", "k"});
+  CHECK(text_of(alone.submit({"GET", "k"}, freshness::stale).get()) == "v");
+  CHECK(linearizable.wait_for(0s) == std::future_status::timeout);
 }
 
 TEST_CASE_FIXTURE(node_fixture, "node: its own callback may destroy it") {

@@ -288,6 +288,28 @@ TEST_CASE_FIXTURE(node_fixture, "node: members may be listed by host name, and l
 TEST_CASE("node: a list of members must not repeat a name") {
   CHECK_THROWS_WITH(member_addresses({{"a", "127.0.0.1:1"}, {"b", "127.0.0.1:2"}, {"a", "127.0.0.1:3"}}),
                     doctest::Contains("lists a name twice"));
+  const std::vector<std::pair<std::string_view, const char*>> twice{{"a", "127.0.0.1:1"},
+                                                                    {"a", "127.0.0.1:2"}};
+  CHECK_THROWS_AS(member_addresses(twice.begin(), twice.end()), std::invalid_argument);
+  CHECK_THROWS_AS(member_addresses(std::from_range, twice), std::invalid_argument);
+}
+
+TEST_CASE("node: a list of members is built like a map") {
+  const std::map<std::string, std::string> expected{{"a", "127.0.0.1:1"}, {"b", "127.0.0.1:2"}};
+  const std::vector<std::pair<std::string, std::string>> list(expected.rbegin(), expected.rend());
+  node_options options{
+      .application = "test", .name = "a", .initial_cluster = {list.begin(), list.end()}, .data = {}};
+  CHECK(options.initial_cluster == expected);
+  CHECK((options.initial_cluster = {}).empty());
+  CHECK((options.initial_cluster = {list.data(), list.data() + 2}) == expected);
+  CHECK((options.initial_cluster = {list.begin(), list.end(), expected.key_comp()}) == expected);
+  CHECK((options.initial_cluster = {std::from_range, list}) == expected);
+  CHECK((options.initial_cluster = {{"a", "127.0.0.1:1"}, {"b", "127.0.0.1:2"}}) == expected);
+  CHECK((options.initial_cluster = {{"a", "127.0.0.1:1"}}).size() == 1);
+  CHECK((options.initial_cluster = expected) == expected);
+  CHECK(std::ranges::to<member_addresses>(list) == expected);
+  CHECK((options.initial_cluster = std::ranges::to<std::map>(list)) == expected);
+  static_assert(!std::constructible_from<member_addresses, const char*, const char*>);
 }
 
 TEST_CASE_FIXTURE(node_fixture, "node: a founder that spells the addresses differently is told so") {

@@ -216,10 +216,7 @@ void node_cluster::complete(request_number number, reply result) {
   tracked.outcome = result.outcome;
   if (result.outcome != outcome::ok) {
     tracked.problem = std::move(result.value);
-    if (tracked.problem.starts_with(read_has_thrown) && !throws_on_purpose())
-      add_violation(fmt::format("state machine does not throw: {}: {}", printable(to_string(tracked.command)),
-                                tracked.problem.substr(read_has_thrown.size())));
-    return;
+    return report_if_read_has_thrown(tracked.command, tracked.problem);
   }
   if (recorder()) {
     const trace::context_scope trace_scope(trace::current);
@@ -231,6 +228,12 @@ void node_cluster::complete(request_number number, reply result) {
   ++tracked.ok_replies;
   tracked.replied_at = next_timestamp();
   tracked.reply = {tracked.last_target, std::move(result.value)};
+}
+
+void node_cluster::report_if_read_has_thrown(const command& cmd, std::string_view problem) {
+  if (problem.starts_with(read_has_thrown) && !throws_on_purpose())
+    add_violation(fmt::format("state machine does not throw: {}: {}", printable(to_string(cmd)),
+                              problem.substr(read_has_thrown.size())));
 }
 
 void node_cluster::abandon(request_number number) {

@@ -77,6 +77,7 @@ class node_cluster final : public networked_cluster {
   state_comparison compare_states(replica_id at);
   loaded_state load_directory(replica_id id);
   reply with_state(replica_id at, state_function function, freshness wanted);
+  reply read_stale(replica_id at, command cmd);
   reply backup(replica_id at, const std::string& file);
   reply snapshot(replica_id at);
   loaded_state load_backup(const std::string& file) const;
@@ -141,6 +142,7 @@ class node_cluster final : public networked_cluster {
   replica_id choose_node(replica_id client);
   void trace_submission(request_number number, const std::string& mid);
   void complete(request_number number, reply result);
+  void report_if_read_has_thrown(const command& cmd, std::string_view problem);
   void abandon(request_number number);
   std::shared_ptr<const admin_call>
   submit_admin(replica_id at, actors::submission request, call_name call,

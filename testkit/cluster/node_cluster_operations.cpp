@@ -42,9 +42,25 @@ node_cluster::begin_transfer(replica_id at, std::string_view to, call_name call)
 
 reply node_cluster::with_state(replica_id at, state_function function, freshness wanted) {
   check_usage(function != nullptr, "the function is empty");
-  const auto task = std::make_shared<actors::state_task>(actors::state_task{wanted, std::move(function)});
-  auto answer = *await(submit_admin(at, {.is_read = true, .task = task}, "with_state")).reply;
+  const auto task = std::make_shared<actors::state_task>(actors::state_task{std::move(function)});
+  auto answer =
+      *await(submit_admin(at, {.is_read = true, .wanted = wanted, .task = task}, "with_state")).reply;
   task->function = [](const state_machine&, log_index) {}; // a node that is paused must not run it later
+  return answer;
+}
+
+/// It is no tracked request, because `verify` takes each of those to be linearizable.
+reply node_cluster::read_stale(replica_id at, command cmd) {
+  controlled_node(at);
+  check_usage(!cmd.empty(), "a command must have a name");
+  check_request_size({{}, cmd}, "read_stale");
+  if (!programs_[installed(at)].initial_state->is_read(cmd))
+    return {outcome::no_effect, actors::write_cannot_be_stale};
+  const auto call =
+      submit_admin(at, {.command = cmd, .is_read = true, .wanted = freshness::stale}, "read_stale");
+  auto answer = *await(call).reply;
+  if (answer.outcome != outcome::ok)
+    report_if_read_has_thrown(cmd, answer.value);
   return answer;
 }
 

@@ -323,13 +323,16 @@ class test_cluster {
   /// Does what `troupe::load_directory` does. Throws unless the node is down.
   loaded_state load_directory(replica_id id);
 
-  // ---- operating nodes. These throw for course replicas. The first four run until they have the result of
+  // ---- operating nodes. These throw for course replicas. The first five run until they have the result of
   // the same call of `troupe::node`, and throw if `at` is down.
 
   /// @param to  a node's name, which is its id as text
   reply transfer_leadership(replica_id at, std::string_view to = {});
   /// The function must not control the cluster.
   reply with_state(replica_id at, state_function function, freshness wanted = freshness::linearizable);
+  /// Calls `node::submit` with `freshness::stale`. `requests` does not list it, and `verify` does not check
+  /// its reply. Also throws if the command is empty or too large.
+  reply read_stale(replica_id at, command cmd);
   /// Writes a real file, for the application "test". `verify` checks its contents against the log.
   reply backup(replica_id at, const std::string& file);
   /// Has the node replace its log by a snapshot now.

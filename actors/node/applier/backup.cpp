@@ -1,5 +1,6 @@
 #include "actors/node/applier/backup.hpp"
 
+#include "actors/node/applier/state_calls.hpp"
 #include "actors/node/problems.hpp"
 #include "protocol/encoding.hpp"
 #include "protocol/quote.hpp"
@@ -35,12 +36,29 @@ std::optional<std::uint64_t> verify_checksum(const disk::file& file) {
   }
 }
 
+/// Loads the rest of a backup of `size` bytes, and returns the parser's error.
+/// @param first  what follows the header in the first part
+std::optional<std::string> load_parts(state_machine& state, const state_machine_factory& make_state,
+                                      std::string_view first, std::uint64_t size, const auto& read_part) {
+  const auto reader = call_state("make_state or make_snapshot_reader",
+                                 [&] { return state.make_snapshot_reader_with(make_state); });
+  const auto parse = [&](std::string_view part, std::uint64_t offset) {
+    return call_state("load", [&] { return reader->read(part, offset + part_bytes >= size); });
+  };
+  auto error = parse(first, 0);
+  for (std::uint64_t offset = part_bytes; offset < size && !error; offset += part_bytes)
+    error = parse(read_part(offset), offset);
+  if (!error)
+    call_state("load_snapshot", [&] { state.load_snapshot(*reader); });
+  return error;
+}
+
 } // namespace
 
 std::string backup_producer::take_view(const node_state& state, const replicated_state& progress) {
   if (attempts_++ > 0)
     sink_->restart();
-  view_ = state.inner().take_snapshot();
+  view_ = state.take_inner_snapshot();
   index_ = progress.applied();
   hasher_ = {};
   auto header = std::string(backup_signature).append(backup_format);
@@ -57,7 +75,7 @@ bool backup_producer::advance(const node_state& state, const replicated_state& p
     return false;
   if (!sink_->has_room())
     return true;
-  if (view_ && view_->is_abandoned())
+  if (view_ && saving_state(progress.applied(), [&] { return view_->is_abandoned(); }))
     drop_view();
   if (!view_ && attempts_ == max_backup_attempts) {
     sink_->fail("the state has changed too much while it was saved. Try another node, or a quieter time");
@@ -65,11 +83,12 @@ bool backup_producer::advance(const node_state& state, const replicated_state& p
   }
   std::string part;
   bool is_last = false;
-  if (auto failure = failure_of("saving the state has thrown: ", [&] {
-        if (!view_)
-          part = take_view(state, progress);
-        is_last = view_->write_chunk(part, part_bytes);
-      })) {
+  if (auto failure =
+          failure_of(fmt::format("cannot save the state at index {}: ", progress.applied().value), [&] {
+            if (!view_)
+              part = take_view(state, progress);
+            is_last = view_->write_chunk(part, part_bytes);
+          })) {
     sink_->fail(std::move(*failure));
     return false;
   }
@@ -108,16 +127,18 @@ loaded_state read_backup(const disk::file& file, const std::string& path, std::s
   expect(owner == application,
          fmt::format("belongs to the application {}, not {}", printable(owner), application));
 
+  const auto explain = [&](std::string_view reason) {
+    return fmt::format("{}: the state machine cannot load it: {}. It needs {}, to load the state at index {}",
+                       path, reason,
+                       loaded.version > 1 ? fmt::format("a program of version {} or later", loaded.version)
+                                          : "the program that has written it",
+                       loaded.index);
+  };
   loaded.state = make_state();
-  const auto reader = loaded.state->make_snapshot_reader_with(make_state);
-  auto error = reader->read(header.take_rest(), *size <= part_bytes);
-  for (std::uint64_t offset = part_bytes; offset < *size && !error; offset += part_bytes)
-    error = reader->read(read_part(offset), offset + part_bytes >= *size);
-  expect(!error, fmt::format("the state machine cannot load it: {}{}", error.value_or(""),
-                             loaded.version > 1
-                                 ? fmt::format(". It needs a program of version {} or later", loaded.version)
-                                 : ""));
-  loaded.state->load_snapshot(*reader);
+  const auto error = explaining(
+      explain, [&] { return load_parts(*loaded.state, make_state, header.take_rest(), *size, read_part); });
+  if (error)
+    throw disk::disk_error(explain(*error));
   return loaded;
 }
 

@@ -13,6 +13,7 @@
 
 #include "actors/node/applier/node_state.hpp"
 
+#include "actors/node/applier/state_calls.hpp"
 #include "actors/node/problems.hpp"
 #include "protocol/node_entries.hpp"
 #include "protocol/request_entry.hpp"
@@ -45,12 +46,17 @@ void require_version(std::uint32_t program, std::uint32_t cluster) {
 }
 
 struct node_state_writer final : snapshot_writer {
+  node_state_writer(std::string own_header, state_machine& machine)
+      : header(std::move(own_header)), inner(call_state("save", [&] { return machine.take_snapshot(); })) {}
   bool write_chunk(std::string& out, std::size_t bytes) override {
     const auto header_bytes = header.size();
     out += std::exchange(header, {});
-    return header_bytes < bytes && inner->write_chunk(out, bytes - header_bytes);
+    return header_bytes < bytes &&
+           call_state("save", [&] { return inner->write_chunk(out, bytes - header_bytes); });
   }
-  bool is_abandoned() const override { return inner->is_abandoned(); }
+  bool is_abandoned() const override {
+    return call_state("is_abandoned", [&] { return inner->is_abandoned(); });
+  }
 
   std::string header;
   std::unique_ptr<snapshot_writer> inner;
@@ -83,7 +89,7 @@ class node_state_reader final : public raft::snapshot_reader {
 
  private:
   std::optional<std::string> read_inner(std::string_view chunk, bool is_last) const {
-    return inner ? inner->read(chunk, is_last) : std::nullopt;
+    return inner ? call_state("load", [&] { return inner->read(chunk, is_last); }) : std::nullopt;
   }
   void read_header() {
     if (parser_.accept(version_1_signature))
@@ -144,14 +150,18 @@ node_sessions::verdict node_state::apply_write(const node_request& write, const 
   const auto verdict = sessions_.admit(*write.sequence);
   if (verdict != node_sessions::verdict::execute)
     return verdict;
-  auto reply = write.admin.value
-                   ? apply_admin(*write.admin.value, entry)
-                   : execute(write.command, {entry.index, entry.term, entry.time, write.id, version_});
+  auto reply = write.admin.value ? apply_admin(*write.admin.value, entry) : apply_command(write, entry);
   if (!write.admin.value) // Troupe's own replies may be reworded
     replies_.on_reply(entry.index, reply);
   sessions_.record(*write.sequence,
                    reply.size() <= max_node_payload_bytes ? std::optional(std::move(reply)) : std::nullopt);
   return verdict;
+}
+
+std::string node_state::apply_command(const node_request& write, const raft::entry& entry) {
+  const apply_context context{entry.index, entry.term, entry.time, write.id, version_};
+  return explaining([&](std::string_view reason) { return cannot_apply(write.command, entry.index, reason); },
+                    [&] { return call_state("apply", [&] { return execute(write.command, context); }); });
 }
 
 std::string node_state::apply_admin(const admin_operation& operation, const raft::entry& entry) {
@@ -202,10 +212,15 @@ std::optional<index_range> node_state::apply_upgrade_entry(const upgrade_entry& 
   return record ? replies_.on_record(*record, entry.time) : std::nullopt;
 }
 
+std::string node_state::unreadable_entry() const {
+  std::string sentence;
+  const auto failure =
+      failure_of("unreadable_entry has thrown: ", [&] { sentence = inner().unreadable_entry(); });
+  return failure.value_or(printable(sentence, 1'000));
+}
+
 std::unique_ptr<snapshot_writer> node_state::take_snapshot() {
-  auto writer = std::make_unique<node_state_writer>();
-  writer->inner = inner().take_snapshot();
-  auto& out = writer->header = signature;
+  std::string out(signature);
   write_text(out, sessions_.save());
   write_text(out, members_.save());
   write_number(out, static_cast<std::uint64_t>(time_.ms));
@@ -213,11 +228,17 @@ std::unique_ptr<snapshot_writer> node_state::take_snapshot() {
   std::string ledger;
   encoding::write(ledger, replies_);
   write_text(out, ledger);
-  return writer;
+  return std::make_unique<node_state_writer>(std::move(out), inner());
+}
+
+std::unique_ptr<snapshot_writer> node_state::take_inner_snapshot() const {
+  return std::make_unique<node_state_writer>("", inner());
 }
 
 std::unique_ptr<raft::snapshot_reader> node_state::make_snapshot_reader() const {
-  return std::make_unique<node_state_reader>(make_inner_reader(), program_version_);
+  return std::make_unique<node_state_reader>(
+      call_state("make_state or make_snapshot_reader", [&] { return make_inner_reader(); }),
+      program_version_);
 }
 
 std::unique_ptr<raft::snapshot_reader> node_state::make_header_reader() {
@@ -231,7 +252,7 @@ void node_state::load_snapshot(raft::snapshot_reader& source) {
   time_ = parsed.time();
   replies_ = parsed.replies;
   version_ = parsed.version;
-  inner().load_snapshot(*parsed.inner);
+  call_state("load_snapshot", [&] { inner().load_snapshot(*parsed.inner); });
 }
 
 } // namespace troupe::actors

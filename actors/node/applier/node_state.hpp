@@ -10,6 +10,7 @@
 
 namespace troupe::actors {
 
+/// If the state machine throws while it applies, saves or loads, this throws a `state_machine_error`.
 class node_state final : public wrapped_state {
  public:
   /// @param program_version  an entry or a snapshot of a later version makes it throw `std::runtime_error`
@@ -41,7 +42,12 @@ class node_state final : public wrapped_state {
   /// The cluster's version.
   std::uint32_t version() const { return version_; }
 
+  /// What the state machine says about an entry that it could not read, on one line. It does not throw.
+  std::string unreadable_entry() const;
+
   std::unique_ptr<snapshot_writer> take_snapshot() override;
+  /// Like `take_snapshot`, for only the state machine.
+  std::unique_ptr<snapshot_writer> take_inner_snapshot() const;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   /// Creates a parser that checks all but the state machine's part, and so runs none of the application's
   /// code. Its result cannot be loaded.
@@ -49,6 +55,7 @@ class node_state final : public wrapped_state {
   void load_snapshot(raft::snapshot_reader& source) override;
 
  private:
+  std::string apply_command(const node_request& write, const raft::entry& entry);
   std::string apply_admin(const admin_operation& operation, const raft::entry& entry);
   std::optional<index_range> apply_upgrade_entry(const upgrade_entry& upgrade, const raft::entry& entry);
 

@@ -1,6 +1,7 @@
 // The applier's work in parts: loading, saving and hashing the state.
 
 #include "actors/node/applier.hpp"
+#include "actors/node/applier/state_calls.hpp"
 #include "actors/node/problems.hpp"
 
 #include <fmt/format.h>
@@ -17,7 +18,7 @@ struct load_verifier final : raft::snapshot_reader {
   explicit load_verifier(const snapshottable& verified) : state(verified) {}
   std::optional<std::string> read(std::string_view chunk, bool is_last) override {
     std::optional<std::string> error;
-    const auto failure = failure_of("it has thrown: ", [&] {
+    const auto failure = failure_of("", [&] {
       if (!inner)
         inner = state.make_snapshot_reader();
       error = inner->read(chunk, is_last);
@@ -43,9 +44,10 @@ void applier::begin_load(const install_snapshot& message) {
     backup_->drop_view();
   hash_.reset();
   is_load_from_leader_ = message.is_from_leader;
+  const auto index = message.snapshot->last_index;
   if (!offered_ || offered_->offer.staged.data != message.snapshot->data)
-    return progress_.begin_load(message);
-  progress_.load_parsed(message.snapshot, std::move(offered_->reader));
+    return loading_snapshot(index, [&] { progress_.begin_load(message); });
+  loading_snapshot(index, [&] { progress_.load_parsed(message.snapshot, std::move(offered_->reader)); });
   offered_.reset();
   on_snapshot_loaded();
   publish_progress();
@@ -68,21 +70,23 @@ void applier::check_offered_part() {
   if (failure && failure->starts_with(program_is_older))
     throw std::runtime_error(*failure);
   if (failure || error)
-    throw unloadable_snapshot_error(offer.sender, failure ? *failure : *error);
+    throw unloadable_snapshot_error(offer.sender, offer.staged.last_index, failure ? *failure : *error);
   if (is_accepted)
     send(actors_->raft, snapshot_accepted{offer.staged});
 }
 
 void applier::load_part() {
   const auto index = progress_.loading()->snapshot->last_index;
-  if (const auto error = progress_.load_chunk())
-    throw std::runtime_error(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
+  if (const auto error = loading_snapshot(index, [&] { return progress_.load_chunk(); }))
+    throw std::runtime_error(cannot_load(index, *error));
   if (!progress_.loading())
     on_snapshot_loaded();
 }
 
 void applier::on_snapshot_loaded() {
-  state_->inner().on_snapshot_loaded(progress_.applied());
+  const auto index = progress_.applied();
+  loading_snapshot(
+      index, [&] { call_state("on_snapshot_loaded", [&] { state_->inner().on_snapshot_loaded(index); }); });
   after_call(state_call::load);
   host_.log(log_level::info, fmt::format("loaded a snapshot up to index {}", progress_.applied().value));
   first_entry_since_ = now();
@@ -121,12 +125,22 @@ void applier::begin_snapshot_if_due() {
   const bool lacks_room =
       room_ != room_level::ample && progress_.snapshot_backlog() >= early_snapshot_backlog;
   const bool is_stuck = room_ == room_level::stalled && entries_.empty() && !has_snapshot_failed_;
-  if (is_wanted || lacks_room || is_stuck || (snapshot_retry_at_ != never && now() >= snapshot_retry_at_))
-    progress_.begin_snapshot(0);
-  else
-    progress_.maybe_begin_snapshot();
+  saving_state(progress_.applied(), [&] {
+    if (is_wanted || lacks_room || is_stuck || (snapshot_retry_at_ != never && now() >= snapshot_retry_at_))
+      progress_.begin_snapshot(0);
+    else
+      progress_.maybe_begin_snapshot();
+  });
   if (progress_.is_snapshotting())
     snapshot_write_ = state_->replies().hashes().last_write;
+}
+
+/// The answer to a deletion begins the next attempt.
+void applier::write_snapshot_part() {
+  send(actors_->log_store, saving_state(progress_.applied(), [&] {
+         auto deletion = progress_.abandon_dropped_views();
+         return deletion ? std::move(*deletion) : progress_.write_part();
+       }));
 }
 
 void applier::on_snapshot_written(const snapshot_written& response) {
@@ -168,14 +182,16 @@ void applier::begin_hash(const request_id& comparison) {
     publish_progress();
   }
   if (!actors_->is_stopping)
-    hash_ = pending_hash{comparison, state_->inner().take_snapshot()};
+    hash_ = pending_hash{comparison,
+                         saving_state(progress_.applied(), [&] { return state_->take_inner_snapshot(); })};
 }
 
 void applier::hash_part() {
-  if (hash_->view->is_abandoned())
+  if (saving_state(progress_.applied(), [&] { return hash_->view->is_abandoned(); }))
     return hash_.reset();
   std::string part;
-  const bool is_last = hash_->view->write_chunk(part, checksum_chunk_bytes);
+  const bool is_last =
+      saving_state(progress_.applied(), [&] { return hash_->view->write_chunk(part, checksum_chunk_bytes); });
   hash_->hasher.add(part);
   if (!is_last)
     return;

@@ -77,6 +77,8 @@ void applier::publish_replies(bool is_due) {
   quorum_.add_witnesses(next.vote);
   if (!quorum_.is_all_confirmed() && quorum_.confirmed() == confirmed_at_tick_)
     next.dissenters = is_due || !last.dissenters.empty() ? quorum_.dissenters() : last.dissenters;
+  if (next.disagreement || !next.dissenters.empty())
+    next.unreadable_entry = state_->unreadable_entry();
   const auto& before = last.vote.report;
   const bool is_news = hashes.mark != before.hashes.mark || hashes.recorded != before.hashes.recorded ||
                        next.vote.report.replay_end != before.replay_end || next.version != last.version ||
@@ -164,7 +166,11 @@ void applier::stop_if_doubt_remains() {
     return;
   if (++idle_ticks_in_doubt_ > max_idle_ticks_in_doubt ||
       state_->members().configuration().voters == std::vector{host_.self})
-    throw differing_replies_error(doubt->after, doubt->last);
+    stop_for_replies(*doubt);
+}
+
+void applier::stop_for_replies(index_range differing) const {
+  throw differing_replies_error(differing.after, differing.last, state_->unreadable_entry());
 }
 
 } // namespace troupe::actors

@@ -3,6 +3,7 @@
 #include "actors/disk/metadata_file.hpp"
 #include "actors/disk/slot_file.hpp"
 #include "actors/node/applier/node_state.hpp"
+#include "actors/node/applier/state_calls.hpp"
 #include "actors/node/problems.hpp"
 #include "actors/state/replicated_state.hpp"
 #include "protocol/node_entries.hpp"
@@ -33,27 +34,33 @@ loaded_state load_stored_state(disk::file_system& files, std::string_view applic
   node_state state(make_state);
   state.set_founders(file->bootstrap.outcome->founders);
   replicated_state progress(state, {});
-  if (const auto error = stored.snapshot ? progress.load_snapshot({stored.snapshot, true}) : std::nullopt)
-    throw fail("the state machine cannot load the snapshot: " + *error);
-  std::optional<index_range> mismatch;
+  const auto load = [&] { return progress.load_snapshot({stored.snapshot, true}); };
+  if (const auto error = stored.snapshot ? loading_snapshot(stored.snapshot_index(), load) : std::nullopt)
+    throw fail(cannot_load(stored.snapshot_index(), *error));
+  std::string problem;
+  const auto note_first = [&](const std::optional<index_range>& differing) {
+    if (differing && problem.empty())
+      problem = with_sentence(in_entries(replies_differ, differing->after, differing->last),
+                              state.unreadable_entry());
+  };
   for (const auto& entry : stored.entries) {
     if (entry->index <= progress.applied())
       continue;
     if (const auto write = decode_node_request(*entry); write && write->sequence)
       state.apply_write(*write, *entry);
-    else if (const auto range = state.apply_control_entry(*entry); !mismatch)
-      mismatch = range;
+    else
+      note_first(state.apply_control_entry(*entry));
     progress.record_applied(*entry);
     check.on_entry(entry->index, state.replies().hashes());
   }
-  mismatch = mismatch ? mismatch : check.doubt();
+  note_first(check.doubt());
   const auto version = state.version();
   return {std::move(state).take_inner(),
           progress.applied_term().value,
           progress.applied().value,
           progress.applied_time(),
           version,
-          mismatch ? in_entries(replies_differ, mismatch->after, mismatch->last) : ""};
+          std::move(problem)};
 }
 
 // ---- restoring
@@ -110,9 +117,9 @@ loaded_state check_restorable(loaded_state loaded, std::uint32_t program_version
     throw std::invalid_argument("restore: the loaded state has no state machine");
   if (!loaded.problem.empty())
     throw std::invalid_argument(
-        fmt::format("restore: {}. Load the directory with the program that has acknowledged them. To accept "
-                    "this state all the same, clear loaded_state.problem",
-                    loaded.problem));
+        with_sentence("restore: " + loaded.problem,
+                      "Load the directory with the program that has acknowledged them. To accept "
+                      "this state all the same, clear loaded_state.problem"));
   if (loaded.term > max_position || loaded.index > max_position || loaded.time < wall_time{} ||
       loaded.time > max_wall_time || loaded.version == 0)
     throw std::invalid_argument("restore: the term, the index, the time or the version is out of range");
@@ -143,7 +150,11 @@ void write_restored_directory(disk::file_system& files, const node_identity& ide
   node_state state(make_state);
   state.restore(self, std::move(loaded));
   disk::disk_log log(files, {self.id, {self.id}, founded.cluster_name}, options);
-  snapshot.data = stage_verified(log, state, snapshot.last_index, make_state);
+  snapshot.data = explaining(
+      [](std::string_view reason) {
+        return fmt::format("restore: {}. Mend the state machine, and call restore again", reason);
+      },
+      [&] { return stage_verified(log, state, snapshot.last_index, make_state); });
   log.apply({raft::hard_state{snapshot.last_term, no_replica},
              std::make_shared<raft::snapshot>(snapshot),
              std::nullopt,

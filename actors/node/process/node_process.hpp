@@ -36,13 +36,13 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   /// Frees all resources, also after `start` has thrown. Must not be called on the applier's thread.
   void release();
 
-  void submit(command cmd, std::function<void(reply)> on_reply);
-  std::future<reply> submit(command cmd);
+  void submit(command cmd, freshness wanted, std::move_only_function<void(reply)>&& on_reply);
+  std::future<reply> submit(command cmd, freshness wanted);
 
   /// Gets the result of a call, once, on whichever thread has it. It must not block, or run the user's code.
   template <class Result = reply>
   using completion = std::function<void(Result)>;
-  void submit_for_actor(command cmd, completion<> done);
+  void submit_for_actor(command cmd, freshness wanted, completion<> done);
   void remove_member(std::string_view name, completion<> done);
   void compare_states(completion<state_comparison> done);
   void transfer_leadership(std::string_view to, completion<> done);
@@ -107,7 +107,7 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   void finish_backup();
   void announce_status();
   void check_certificates();
-  void submit_command(command cmd, std::shared_ptr<call> from);
+  void submit_command(command cmd, freshness wanted, std::shared_ptr<call> from);
   void submit(actors::submission request, std::shared_ptr<call> from);
   void submit(actors::submission request, completion<> done);
   void on_answered();

@@ -64,7 +64,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
   }
 
   // It has one of the first four. Answering takes it, because the actors may keep this object.
-  std::function<void(reply)> on_reply;
+  std::move_only_function<void(reply)> on_reply;
   std::optional<std::promise<reply>> promise;
   completion<> done;
   completion<state_comparison> on_comparison;
@@ -100,23 +100,23 @@ class node::process::call final : public actors::caller, public std::enable_shar
   reply result_;
 };
 
-void node::process::submit(command cmd, std::function<void(reply)> on_reply) {
+void node::process::submit(command cmd, freshness wanted, std::move_only_function<void(reply)>&& on_reply) {
   auto from = std::make_shared<call>(*this);
   from->on_reply = std::move(on_reply);
-  submit_command(std::move(cmd), std::move(from));
+  submit_command(std::move(cmd), wanted, std::move(from));
 }
 
-std::future<reply> node::process::submit(command cmd) {
+std::future<reply> node::process::submit(command cmd, freshness wanted) {
   auto from = std::make_shared<call>(*this);
   auto future = from->promise.emplace().get_future();
-  submit_command(std::move(cmd), std::move(from));
+  submit_command(std::move(cmd), wanted, std::move(from));
   return future;
 }
 
-void node::process::submit_for_actor(command cmd, completion<> done) {
+void node::process::submit_for_actor(command cmd, freshness wanted, completion<> done) {
   auto from = std::make_shared<call>(*this);
   from->done = std::move(done);
-  submit_command(std::move(cmd), std::move(from));
+  submit_command(std::move(cmd), wanted, std::move(from));
 }
 
 void node::process::submit(actors::submission request, completion<> done) {
@@ -144,14 +144,16 @@ void node::process::snapshot(completion<> done) { submit({.is_snapshot = true}, 
 void node::process::with_state(state_function function, freshness wanted, completion<> done) {
   if (!function)
     return done({outcome::no_effect, "the function is empty"});
-  auto task = std::make_shared<actors::state_task>(actors::state_task{wanted, std::move(function)});
-  submit({.is_read = true, .task = std::move(task)}, std::move(done));
+  auto task = std::make_shared<actors::state_task>(actors::state_task{std::move(function)});
+  submit({.is_read = true, .wanted = wanted, .task = std::move(task)}, std::move(done));
 }
 
-void node::process::submit_command(command cmd, std::shared_ptr<call> from) {
-  actors::submission request{.command = std::move(cmd)};
+void node::process::submit_command(command cmd, freshness wanted, std::shared_ptr<call> from) {
+  actors::submission request{.command = std::move(cmd), .wanted = wanted};
   if (auto refusal = classify(request.command, request.is_read); !refusal.empty())
     return from->refuse(std::move(refusal));
+  if (wanted == freshness::stale && !request.is_read)
+    return from->refuse(actors::write_cannot_be_stale);
   submit(std::move(request), std::move(from));
 }
 

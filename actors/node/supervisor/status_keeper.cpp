@@ -22,13 +22,25 @@ std::string names_of(const std::vector<replica_id>& ids, const node_view& node) 
       fmt::join(std::views::transform(ids, [&](replica_id id) { return node.name_of(id); }), ", "));
 }
 
+std::string describe_disagreement(const replies_changed& replies) {
+  const auto& range = replies.disagreement;
+  if (!range)
+    return "";
+  return with_sentence(in_entries(no_majority_agrees, range->after, range->last) +
+                           ", so apply is not deterministic, or differs between their programs. "
+                           "compare_states shows whether their states differ too",
+                       replies.unreadable_entry);
+}
+
 } // namespace
 
 std::string describe_dispute(const node_view& node) {
-  return fmt::format("{} {}, and neither has a majority, so requests wait. Start any member that is down. If "
-                     "you are upgrading, go back to the previous program. If all run the same code, apply is "
-                     "not deterministic: restart all with one node_options.program",
-                     replies_are_disputed, names_of(node.replies.dissenters, node));
+  return with_sentence(
+      fmt::format("{} {}, and neither has a majority, so requests wait. Start any member that is down. If "
+                  "you are upgrading, go back to the previous program. If all run the same code, apply is "
+                  "not deterministic: restart all with one node_options.program",
+                  replies_are_disputed, names_of(node.replies.dissenters, node)),
+      node.replies.unreadable_entry);
 }
 
 bool status_keeper::update(instant now) {
@@ -135,13 +147,7 @@ std::string status_keeper::describe_health(instant now) {
       problems,
       track(lag_, health.is_lagging ? "this node lags behind the log, so its requests wait" : "", now));
   add_problem(problems, node_.last_snapshot.problem);
-  const auto& range = node_.replies.disagreement;
-  add_problem(problems, track(disagreement_,
-                              range ? in_entries(no_majority_agrees, range->after, range->last) +
-                                          ", so apply is not deterministic, or differs between their "
-                                          "programs. compare_states shows whether their states differ too"
-                                    : "",
-                              now));
+  add_problem(problems, track(disagreement_, describe_disagreement(node_.replies), now));
   if (node_.raft.leader != no_replica) // losing the leader does not end this problem
     track(link_to_leader_, describe_link_to_leader(), now);
   track(dispute_, node_.replies.dissenters.empty() ? "" : describe_dispute(node_), now);

@@ -647,7 +647,8 @@ TEST_CASE("state machine: a node goes on if make_state throws while it checks a 
   *is_broken = true;
   cluster.execute({"WRITE", std::string(1'000, 'x')});
   cluster.run_for(1s);
-  CHECK(cluster.status({0}).problem.find("it has thrown: no descriptor") != std::string::npos);
+  CHECK(cluster.status({0}).problem.find("make_state or make_snapshot_reader has thrown: no descriptor") !=
+        std::string::npos);
   CHECK(cluster.violations() == no_violations);
 }
 

@@ -168,6 +168,28 @@ TEST_CASE("trace: what verify finds is an effect of its request's reply, or else
     }
 }
 
+TEST_CASE("trace: neither verify nor the history of a trace takes a stale read to be linearizable") {
+  memory_sink sink;
+  trace::recorder recorder(sink);
+  testkit::node_cluster cluster({{}, &recorder});
+  const replica_id behind{static_cast<std::uint16_t>((cluster.elect().value + 1) % 3)};
+  cluster.put("k", "old");
+  cluster.run_for(1s);
+  cluster.isolate({behind});
+  cluster.put("k", "new");
+  cluster.run_for(1s);
+  CHECK(cluster.read_stale(behind, {"GET", "k"}).value == "old");
+  CHECK(cluster.read_stale(behind, {"DEL", "k"}).outcome == outcome::no_effect);
+  CHECK_THROWS_AS(cluster.read_stale(behind, {}), testkit::usage_error);
+  CHECK(cluster.get("k") == "new");
+  CHECK(cluster.verify().empty());
+  recorder.end(cluster.now());
+  const auto merged = load_trace(sink);
+  const auto recorded = trace::history_of(merged);
+  CHECK(recorded.operations.size() == 3);
+  CHECK(trace::replay_log(merged, recorded).mismatches.empty());
+}
+
 TEST_CASE("trace: a timer message is caused by the handler that armed the timer") {
   memory_sink sink;
   trace::recorder recorder(sink);

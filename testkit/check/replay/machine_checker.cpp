@@ -28,14 +28,18 @@ struct contract_violation : std::runtime_error {
 template <class Call>
 auto naming_errors(std::string_view activity, const command& cmd, Call call) {
   const actors::running_command running(cmd);
+  const auto violation_for = [&](std::string_view reason) {
+    return contract_violation(fmt::format("state machine does not throw: {}{}{}: {}", activity,
+                                          activity.empty() ? "" : " ", printable(to_string(cmd)), reason));
+  };
   try {
     return call();
   } catch (const contract_violation&) {
     throw;
   } catch (const std::exception& error) {
-    throw contract_violation(fmt::format("state machine does not throw: {}{}{}: {}", activity,
-                                         activity.empty() ? "" : " ", printable(to_string(cmd)),
-                                         error.what()));
+    throw violation_for(error.what());
+  } catch (...) {
+    throw violation_for("an unknown exception");
   }
 }
 

@@ -24,6 +24,12 @@ std::string describe_first_difference(std::string_view earlier, std::string_view
                      quote_bytes(earlier.substr(offset - before, before)), rest_of(earlier), rest_of(later));
 }
 
+/// Returns what can follow the report of differing replies.
+std::string unreadable_entry_of(const state_machine& state, std::string_view which) {
+  const auto sentence = state.unreadable_entry();
+  return sentence.empty() ? "" : fmt::format(" (the {} program says: {})", which, printable(sentence, 1'000));
+}
+
 } // namespace
 
 state_machine_factory with_loaded_snapshot(state_machine_factory make_state, std::string snapshot) {
@@ -63,8 +69,10 @@ std::string compared_programs::apply(const command& cmd, const apply_context& ct
     if (!first)
       first = std::move(reply);
     else if (reply != *first)
-      report(next, fmt::format("{} returns {} in the earlier program, but {} in the later one",
-                               printable(to_string(cmd)), quote(*first), quote(reply)));
+      report(next, fmt::format("{} returns {} in the earlier program, but {} in the later one{}{}",
+                               printable(to_string(cmd)), quote(*first), quote(reply),
+                               unreadable_entry_of(*earliest()->state, "earlier"),
+                               unreadable_entry_of(*next.state, "later")));
   }
   if (instances_.size() > 1 && budget_.allows_after_write(cmd, state_bytes_))
     compare_snapshots();

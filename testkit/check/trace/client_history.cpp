@@ -82,7 +82,7 @@ history_collector::history_collector(const timeline& run, const request_list& re
   std::vector<std::pair<const request*, const attempt*>> receipts;
   for (const auto& asked : requests.all())
     for (const auto& made : asked.attempts)
-      if (made.receipt && !asked.is_admin)
+      if (made.receipt && !asked.is_admin && !asked.is_stale)
         receipts.emplace_back(&asked, &made);
   std::ranges::stable_sort(receipts, {}, [](const auto& item) { return item.second->receipt; });
   observed_.reserve(receipts.size());

@@ -292,7 +292,7 @@ class request_list::collector {
           on_node_reply(record, reply);
     if (record.type == "local_reads")
       for (const auto content = parse(record.content); const auto& read : content["list"].items)
-        on_delivery(record, read["request"]["id"]);
+        on_delivery(record, read["request"]["id"], content["are_stale"].text == "true");
     if (has_appliers_ && record.type == "committed" &&
         record.content.contains(fmt::format(R"("client":"{}")", record.replica)))
       for (const auto content = parse(record.content); const auto& entry : content["entries"].items)
@@ -330,10 +330,11 @@ class request_list::collector {
       made.arrival = &record;
   }
 
-  void on_delivery(const trace_record& record, const value& id) {
+  void on_delivery(const trace_record& record, const value& id, bool is_stale = false) {
     const auto found = list_.positions_.find(list_.key_of(id["client"].text, id["MID"].text));
     if (found == list_.positions_.end() || record.replica != id["client"].text)
       return;
+    list_.all_[found->second].is_stale = is_stale;
     if (auto& made = list_.all_[found->second].attempts.front();
         !made.delivery && (!made.reply || made.reply->sent >= record.begin))
       made.delivery = &record;

@@ -63,6 +63,7 @@ struct request {
   bool is_internal = false;  ///< it is a node's, and has no command. That includes those with `is_admin`
   bool is_of_server = false; ///< it came in the Redis protocol
   bool is_in_other_database = false;
+  bool is_stale = false;     ///< it is a node's read with `freshness::stale`
   bool is_truncated = false; ///< the trace has shortened its command
   /// The client has no answer in the trace, but the file that would have it is missing or cut off.
   bool is_reply_untraced = false;
