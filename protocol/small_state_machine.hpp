@@ -26,8 +26,8 @@ template <class Machine>
 class small_state_machine : public state_machine {
  public:
   std::unique_ptr<snapshot_writer> take_snapshot() final {
-    std::string snapshot;
-    static_cast<const Machine&>(*this).save(snapshot);
+    std::vector<std::string> snapshot(1);
+    static_cast<const Machine&>(*this).save(snapshot.front());
     return std::make_unique<whole_snapshot_writer>(std::move(snapshot));
   }
   std::unique_ptr<raft::snapshot_reader>

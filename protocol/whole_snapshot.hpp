@@ -5,23 +5,31 @@
 #include "protocol/state_machine.hpp"
 
 #include <utility>
+#include <vector>
 
 namespace troupe {
 
 class whole_snapshot_writer final : public snapshot_writer {
  public:
-  explicit whole_snapshot_writer(std::string snapshot) : data_(std::move(snapshot)) {}
+  /// @param blocks  the parts of the snapshot. Each is freed once it has been written
+  explicit whole_snapshot_writer(std::vector<std::string> blocks) : blocks_(std::move(blocks)) {}
 
   bool write_chunk(std::string& out, std::size_t bytes) override {
-    const auto chunk = std::string_view(data_).substr(offset_, bytes);
-    out += chunk;
-    offset_ += chunk.size();
-    return offset_ == data_.size();
+    for (; block_ < blocks_.size(); ++block_, offset_ = 0) {
+      const auto chunk = std::string_view(blocks_[block_]).substr(offset_, bytes);
+      out += chunk;
+      bytes -= chunk.size();
+      offset_ += chunk.size();
+      if (offset_ < blocks_[block_].size())
+        return false;
+      std::string().swap(blocks_[block_]);
+    }
+    return true;
   }
 
  private:
-  std::string data_;
-  std::size_t offset_ = 0;
+  std::vector<std::string> blocks_;
+  std::size_t block_ = 0, offset_ = 0;
 };
 
 class whole_snapshot_reader : public raft::snapshot_reader {

@@ -66,6 +66,18 @@ troupe_test_helper(failing_chaos app/failing_chaos.cpp troupe_sim_program)
 troupe_test_helper(recorded_sim app/recorded_sim/main.cpp troupe_sim_program troupe_processes troupe_zstd)
 troupe_test_helper(user_tests app/user_tests.cpp troupe_testkit troupe_test_support)
 
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU) # Clang has no reflection yet
+  add_executable(typed_reflection reflection/typed_reflection.cpp)
+  target_link_libraries(typed_reflection PRIVATE troupe_testkit troupe_test_support troupe_options)
+  set_target_properties(typed_reflection PROPERTIES CXX_STANDARD 26)
+  target_compile_options(typed_reflection PRIVATE -freflection -O0)
+  add_test(NAME "reflection: a state machine needs no lists" COMMAND typed_reflection)
+endif()
+if(NOT TROUPE_SANITIZE)
+  add_test(NAME "each likely mistake in a typed state machine gives one compiler error"
+    COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/protocol/typed_mistakes_test.py ${CMAKE_CXX_COMPILER} -I${PROJECT_SOURCE_DIR})
+endif()
+
 # Replicas for virtual time. They lack troupe_options, because a sanitized program runs only on real time.
 # CMake has one PCH extension for all languages, which a C compiler of another family would overwrite.
 set(pch_extension ${CMAKE_PCH_EXTENSION})
@@ -147,6 +159,11 @@ if(TARGET troupe_node)
   add_executable(bench_library bench/library.cpp)
   target_link_libraries(bench_library PRIVATE troupe_testkit troupe_node troupe_options)
   target_compile_options(bench_library PRIVATE $<$<CONFIG:Release>:-O1>)
+  foreach(store string_store typed_store) # for scripts/bench typed, which times the compilation of each
+    add_executable(bench_${store} EXCLUDE_FROM_ALL bench/typed/${store}.cpp bench/typed/driver.cpp)
+    target_link_libraries(bench_${store} PRIVATE troupe_node troupe_options)
+    set_target_properties(bench_${store} PROPERTIES UNITY_BUILD OFF)
+  endforeach()
 endif()
 
 troupe_fuzz(codec troupe_json)

@@ -79,18 +79,37 @@ class [[nodiscard]] typed_request {
   Response response_;
 };
 
+namespace typed {
+
+inline constexpr std::chrono::seconds default_ask_timeout{15};
+
+template <class State, class Command, class Self, class Handle, class... Freshness>
+auto send_request(const Self& self, const Handle& target, std::chrono::milliseconds timeout,
+                  const Command& cmd, Freshness... wanted) {
+  const auto sent = encode_command<State>(cmd);
+#if __has_include(<caf/anon_mail.hpp>)
+  auto response = self->mail(sent, wanted...).request(target, timeout);
+#else
+  auto response = self->request(target, timeout, sent, wanted...);
+#endif
+  return typed_request<State, Command, decltype(response)>(sent, std::move(response));
+}
+
+} // namespace typed
+
 /// Sends a command from the actor `self`, which may also be a `caf::scoped_actor`.
 /// @param timeout  must be longer than the node's own. A write that CAF has timed out may still be executed
 template <class Self, class State, class Handle, class Command>
 auto ask(const Self& self, const typed_handle<State, Handle>& target, const Command& cmd,
-         std::chrono::milliseconds timeout = std::chrono::seconds(15)) {
-  const auto sent = encode_command<State>(cmd);
-#if __has_include(<caf/anon_mail.hpp>)
-  auto response = self->mail(sent).request(target.actor, timeout);
-#else
-  auto response = self->request(target.actor, timeout, sent);
-#endif
-  return typed_request<State, Command, decltype(response)>(sent, std::move(response));
+         std::chrono::milliseconds timeout = typed::default_ask_timeout) {
+  return typed::send_request<State>(self, target.actor, timeout, cmd);
+}
+/// The same for a read, which may be stale.
+template <class Self, class State, class Command>
+auto ask(const Self& self, const typed_admin_handle<State>& target, const Command& cmd, freshness wanted,
+         std::chrono::milliseconds timeout = typed::default_ask_timeout) {
+  typed::require_read<State, Command>();
+  return typed::send_request<State>(self, target.actor, timeout, cmd, wanted);
 }
 
 } // namespace troupe

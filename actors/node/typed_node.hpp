@@ -15,7 +15,7 @@ namespace troupe {
 /// It has all functions of `node`, and types those that take a command or show the state.
 template <class State>
 class typed_node : public node {
-  TROUPE_REPORT(typed::mistake_in<State>);
+  static_assert(typed::report<typed::mistake_in<State>>::is_done);
 
  public:
   /// `make_state` is optional. It must create a `typed_machine<State>`. `version` is raised to the highest
@@ -63,7 +63,8 @@ class typed_node : public node {
         "troupe: the callback must take a troupe::result_of<State, Command>, which is a std::expected "
         "of the reply and a troupe::failure");
     return [sent, on_result = std::move(on_result)](const reply& received) mutable {
-      on_result(decode_reply<State, Command>(sent, received));
+      if constexpr (std::is_invocable_v<Callback&, result_of<State, Command>>)
+        on_result(decode_reply<State, Command>(sent, received));
     };
   }
 

@@ -129,7 +129,7 @@ std::unique_ptr<snapshot_writer> basic_machine::take_snapshot() {
   byte_writer out;
   out.number(version_);
   state.encode(erased_state(), version_, out);
-  return std::make_unique<whole_snapshot_writer>(std::move(out).finish());
+  return std::make_unique<whole_snapshot_writer>(std::move(out).finish_in_blocks());
 }
 
 void basic_machine::load(std::string_view snapshot) {

@@ -8,6 +8,8 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 namespace troupe::typed {
 
@@ -40,7 +42,7 @@ class byte_writer {
     make_room(1);
     *next_++ = value;
   }
-  void number(std::uint64_t value) {
+  [[gnu::always_inline]] void number(std::uint64_t value) {
     make_room(max_number_bytes);
     auto* next = next_;
     for (; value >= 0x80; value >>= 7)
@@ -52,17 +54,35 @@ class byte_writer {
     make_room(bytes.size());
     next_ = std::ranges::copy(bytes, next_).out;
   }
-  void text(std::string_view bytes) {
+  [[gnu::always_inline]] void text(std::string_view bytes) {
     number(bytes.size());
     raw(bytes);
   }
   std::string finish() && {
     buffer_.resize(size());
-    return std::move(buffer_);
+    if (full_.empty())
+      return std::move(buffer_);
+    full_.push_back(std::move(buffer_));
+    std::size_t bytes = 0;
+    for (const auto& block : full_)
+      bytes += block.size();
+    std::string all;
+    all.reserve(bytes);
+    for (const auto& block : full_)
+      all += block;
+    return all;
+  }
+  /// The same in several blocks, which saves a copy.
+  std::vector<std::string> finish_in_blocks() && {
+    buffer_.resize(size());
+    full_.push_back(std::move(buffer_));
+    return std::move(full_);
   }
 
  private:
   static constexpr std::size_t max_number_bytes = 10;
+  /// A larger output goes into further blocks. One buffer would be copied whenever it grows.
+  static constexpr std::size_t block_bytes = 256 << 10;
 
   std::size_t size() const { return static_cast<std::size_t>(next_ - buffer_.data()); }
   void make_room(std::size_t bytes) {
@@ -70,14 +90,19 @@ class byte_writer {
       grow(bytes + 64); // so that the small fields after a large one do not double the buffer
   }
   [[gnu::noinline]] void grow(std::size_t bytes) {
-    const auto used = size();
-    buffer_.resize(used);
+    buffer_.resize(size());
+    if (buffer_.size() >= block_bytes / 2) {
+      full_.push_back(std::exchange(buffer_, {}));
+      bytes = std::max(bytes, block_bytes);
+    }
+    const auto used = buffer_.size();
     buffer_.reserve(used + bytes);
     buffer_.resize_and_overwrite(buffer_.capacity(), [](char*, std::size_t all) { return all; });
     next_ = buffer_.data() + used;
     end_ = buffer_.data() + buffer_.size();
   }
 
+  std::vector<std::string> full_;
   std::string buffer_;
   char* next_ = buffer_.data();
   char* end_ = next_;
@@ -89,21 +114,26 @@ class byte_reader {
   explicit byte_reader(std::string_view bytes) : rest_(bytes) {}
 
   std::uint8_t byte() { return static_cast<std::uint8_t>(raw(1)[0]); }
-  std::uint64_t number(std::uint64_t max = UINT64_MAX) {
-    std::uint64_t value = byte();
-    if (value >= 0x80) {
-      value &= 0x7F;
-      for (unsigned shift = 7;; shift += 7) {
-        const std::uint64_t next = byte();
-        value |= (next & 0x7F) << shift;
-        if (next == 0 || (shift == 63 && next > 1))
+  [[gnu::always_inline]] std::uint64_t number(std::uint64_t max = UINT64_MAX) {
+    const auto* next = rest_.data();
+    const auto* const end = next + rest_.size();
+    std::uint64_t value = 0;
+    for (unsigned shift = 0;; shift += 7) {
+      if (next == end)
+        fail("it ends too early");
+      const std::uint64_t part = static_cast<std::uint8_t>(*next++);
+      value |= (part & 0x7F) << shift;
+      if (shift == 63 && part > 1)
+        fail("a number is malformed");
+      if (part < 0x80) {
+        if (part == 0 && shift > 0)
           fail("a number is malformed");
-        if (next < 0x80)
-          break;
+        break;
       }
     }
     if (value > max)
       fail("a number is too large");
+    rest_ = {next, end};
     return value;
   }
   std::string_view raw(std::uint64_t bytes) {
@@ -113,7 +143,7 @@ class byte_reader {
     rest_.remove_prefix(bytes);
     return taken;
   }
-  std::string_view text() { return raw(number()); }
+  [[gnu::always_inline]] std::string_view text() { return raw(number()); }
   std::string_view rest() const { return rest_; }
   void expect_end() const {
     if (!rest_.empty())

@@ -33,23 +33,46 @@ struct mistake {
   bool is_in_reply = false; ///< to the command `owner`
 
   constexpr explicit operator bool() const { return !text.empty(); }
-  constexpr std::string message() const {
-    std::string result = "troupe: ";
-    if (!field.empty())
-      result.append("in the field ").append(field).append(" of ").append(owner()).append(": ");
-    else if (is_in_reply)
-      result.append("in the reply to ").append(owner()).append(": ");
-    for (const char letter : text)
-      result += letter == '@' ? subject() : letter == '$' ? state() : std::string_view(&letter, 1);
-    return result;
-  }
 };
 
-/// Fails to compile if there is a mistake. Both compilers accept a computed message in C++23 too.
-#define TROUPE_REPORT(found)                                                                                 \
-  _Pragma("GCC diagnostic push")                                                                             \
-      _Pragma("GCC diagnostic ignored \"-Wc++26-extensions\"") static_assert(!(found), (found).message());   \
-  _Pragma("GCC diagnostic pop") static_assert(true)
+/// The text of a mistake. Its size is fixed, because GCC would build a `std::string` anew for each letter.
+class mistake_text {
+ public:
+  constexpr explicit mistake_text(const mistake& found) {
+    if (!found)
+      return;
+    append("troupe: ");
+    if (!found.field.empty())
+      append("in the field ", found.field, " of ", found.owner(), ": ");
+    else if (found.is_in_reply)
+      append("in the reply to ", found.owner(), ": ");
+    for (const char letter : found.text)
+      append(letter == '@' ? found.subject() : letter == '$' ? found.state() : std::string_view(&letter, 1));
+  }
+  constexpr const char* data() const { return letters_; }
+  constexpr std::size_t size() const { return size_; }
+
+ private:
+  constexpr void append(auto... parts) {
+    for (const auto part : {std::string_view(parts)...})
+      for (std::size_t i = 0; i < part.size() && size_ < sizeof letters_; ++i)
+        letters_[size_++] = part[i];
+  }
+
+  char letters_[1'000]{};
+  std::size_t size_ = 0;
+};
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wc++26-extensions" // both compilers accept a computed message in C++23 too
+/// Fails to compile if there is a mistake, once for each.
+template <const mistake& Found>
+struct report {
+  static constexpr mistake_text what_to_change{Found};
+  static_assert(what_to_change.size() == 0, what_to_change);
+  static constexpr bool is_done = true;
+};
+#pragma GCC diagnostic pop
 
 template <class T>
 constexpr std::string_view why_unsupported() {
@@ -201,6 +224,8 @@ constexpr mistake check_state() {
 
 template <class State>
 inline constexpr mistake mistake_in = check_state<State>();
+template <class T>
+inline constexpr mistake mistake_in_value = check_type<T, true>();
 
 /// Returns the position of a command in its state's list, or -1.
 template <class State, class Command>

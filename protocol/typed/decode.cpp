@@ -44,25 +44,44 @@ class decoder {
     const arranged_type* of;
   };
 
-  /// Reads `count` adjacent objects. The most common kinds need no call.
+  /// Reads `count` adjacent objects.
   [[gnu::always_inline]] void read(const arranged_type& of, char* first, std::size_t count = 1) {
-    if (count == 1 && of.what == kind::string)
-      *reinterpret_cast<std::string*>(first) = in_.text();
-    else if (count == 1 && of.what == kind::unsigned_integer && of.bytes == sizeof(std::uint64_t))
-      store_as(first, in_.number());
-    else
+    if (count != 1 || !read_plain(of.plain, first))
       read_any(of, first, count);
   }
 
-  void read_items(const arranged_type& of, char* first, std::size_t count) {
-    const auto min_bytes = of.layouts[layout_].min_bytes;
+  [[gnu::always_inline]] bool read_plain(shortcut plain, char* value) {
+    if (plain == shortcut::string)
+      read_string(value);
+    else if (plain == shortcut::uint64)
+      store_as(value, in_.number());
+    else if (plain == shortcut::int64)
+      store_as(value, from_zigzag(in_.number()));
+    else if (plain == shortcut::uint32)
+      store_as(value, static_cast<std::uint32_t>(in_.number(UINT32_MAX)));
+    else if (plain == shortcut::int32)
+      store_as(value, static_cast<std::int32_t>(from_zigzag(in_.number(UINT32_MAX))));
+    return plain != shortcut::none;
+  }
+
+  [[gnu::always_inline]] void read_string(char* value) {
+    const auto text = in_.text();
+    reinterpret_cast<std::string*>(value)->resize_and_overwrite(
+        text.size(), [&](char* bytes, std::size_t) { return text.copy(bytes, text.size()); });
+  }
+
+  [[gnu::always_inline]] void read_items(const arranged_type& of, char* first, std::size_t count) {
+    const auto& chosen = of.layouts[layout_];
     if (of.parts.empty()) {
-      set_aside_ -= count * min_bytes;
+      set_aside_ -= count * chosen.min_bytes;
       return read(of, first, count);
     }
     for (; count > 0; --count, first += of.bytes) {
-      set_aside_ -= min_bytes;
-      read_any(of, first, 1);
+      set_aside_ -= chosen.min_bytes;
+      if (of.what == kind::record)
+        read_record(chosen, first);
+      else
+        read_any(of, first, 1);
     }
   }
 
@@ -81,7 +100,7 @@ class decoder {
     case kind::tuple:
     case kind::duration:
       for (; count > 0; --count, first += of.bytes)
-        read_record(of, first);
+        read_record(of.layouts[layout_], first);
       return;
     default:
       for (; count > 0; --count, first += of.bytes)
@@ -124,14 +143,14 @@ class decoder {
     in_ = in;
   }
 
-  void read_record(const arranged_type& of, char* value) {
-    const auto& chosen = of.layouts[layout_];
+  void read_record(const arranged_type::selection& chosen, char* value) {
     const auto* const outer = field_;
-    if (chosen.stored.empty())
+    if (chosen.steps.empty())
       in_.number(0);
-    for (const auto* field : chosen.stored) {
-      field_ = of.what == kind::record ? field : outer;
-      read(*field->of, value + field->position);
+    for (const auto& field : chosen.steps) {
+      field_ = field.part->name.empty() ? outer : field.part;
+      if (!read_plain(field.plain, value + field.position))
+        read_any(*field.of, value + field.position, 1);
     }
     field_ = outer;
     for (const auto* field : chosen.omitted)
@@ -140,7 +159,7 @@ class decoder {
 
   void read_other(const arranged_type& of, char* value) {
     if (of.what == kind::string)
-      *reinterpret_cast<std::string*>(value) = in_.text();
+      read_string(value);
     else if (of.what == kind::boolean)
       store_as(value, in_.number(1) == 1);
     else if (of.what == kind::enumeration)

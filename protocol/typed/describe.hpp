@@ -53,14 +53,13 @@ struct access {
       for (std::size_t inserted = 0; inserted < count; ++inserted) {
         typename T::key_type key{};
         visitor.visit(0, std::addressof(key), 1);
-        if constexpr (is_map)
-          visitor.visit(
-              1,
-              std::addressof(
-                  items.emplace_hint(items.end(), std::move(key), typename T::mapped_type{})->second),
-              1);
-        else
+        if constexpr (is_map) {
+          const auto added = items.emplace_hint(items.end(), std::piecewise_construct,
+                                                std::forward_as_tuple(std::move(key)), std::tuple());
+          visitor.visit(1, std::addressof(added->second), 1);
+        } else {
           items.emplace_hint(items.end(), std::move(key));
+        }
       }
       return items.size() == count;
     }

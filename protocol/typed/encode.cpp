@@ -29,12 +29,12 @@ class encoder {
  public:
   encoder(std::size_t layout, byte_writer& out) : layout_(layout), out_(&out) {}
 
-  /// Writes `count` adjacent objects. The most common kinds need no call.
+  /// Writes `count` adjacent objects.
   [[gnu::always_inline]] void write(const arranged_type& of, const char* first, std::size_t count = 1) {
-    if (count == 1 && of.what == kind::string)
-      out_->text(*reinterpret_cast<const std::string*>(first));
-    else if (count == 1 && of.what == kind::unsigned_integer && of.bytes == sizeof(std::uint64_t))
-      out_->number(load_as<std::uint64_t>(first));
+    if (count == 1 && write_plain(of.plain, first))
+      return;
+    if (of.what == kind::record)
+      write_records(of, first, count);
     else
       write_any(of, first, count);
   }
@@ -59,6 +59,20 @@ class encoder {
     encoder* owner;
     const arranged_type* of;
   };
+
+  [[gnu::always_inline]] bool write_plain(shortcut plain, const char* value) {
+    if (plain == shortcut::string)
+      out_->text(*reinterpret_cast<const std::string*>(value));
+    else if (plain == shortcut::uint64)
+      out_->number(load_as<std::uint64_t>(value));
+    else if (plain == shortcut::int64)
+      out_->number(to_zigzag(load_as<std::int64_t>(value)));
+    else if (plain == shortcut::uint32)
+      out_->number(load_as<std::uint32_t>(value));
+    else if (plain == shortcut::int32)
+      out_->number(to_zigzag(load_as<std::int32_t>(value)));
+    return plain != shortcut::none;
+  }
 
   void write_any(const arranged_type& of, const char* first, std::size_t count) {
     switch (of.what) {
@@ -110,12 +124,13 @@ class encoder {
   }
 
   void write_records(const arranged_type& of, const char* first, std::size_t count) {
-    const auto& fields = of.layouts[layout_].stored;
+    const auto& fields = of.layouts[layout_].steps;
     for (; count > 0; --count, first += of.bytes) {
       if (fields.empty())
         out_->byte(0);
-      for (const auto* field : fields)
-        write(*field->of, first + field->position);
+      for (const auto& field : fields)
+        if (!write_plain(field.plain, first + field.position))
+          write_any(*field.of, first + field.position, 1);
     }
   }
 

@@ -15,6 +15,17 @@ const type& stored_type(const type& described) {
   return described.what == kind::converted ? stored_type(*described.parts[0].of) : described;
 }
 
+shortcut shortcut_for(const type& described) {
+  if (described.what == kind::string)
+    return shortcut::string;
+  const bool is_signed = described.what == kind::signed_integer;
+  if ((!is_signed && described.what != kind::unsigned_integer) || described.bytes < sizeof(std::uint32_t))
+    return shortcut::none;
+  if (described.bytes == sizeof(std::uint32_t))
+    return is_signed ? shortcut::int32 : shortcut::uint32;
+  return is_signed ? shortcut::int64 : shortcut::uint64;
+}
+
 arranged_type::selection select_parts(const arranged_type& owner, std::uint32_t version) {
   arranged_type::selection chosen;
   for (const auto& member : owner.parts)
@@ -27,6 +38,9 @@ arranged_type::selection select_parts(const arranged_type& owner, std::uint32_t 
       throw std::invalid_argument(quote(label(*owner.source)) + " has the name " + quote((*twice)->name) +
                                   " twice. Troupe stores by name, so each needs its own");
   }
+  if (owner.what != kind::enumeration)
+    for (const auto* member : chosen.stored)
+      chosen.steps.push_back({member->of->plain, member->position, member->of, member});
   chosen.stored_index.resize(owner.parts.size());
   for (std::size_t i = 0; i < chosen.stored.size(); ++i)
     chosen.stored_index[static_cast<std::size_t>(chosen.stored[i] - owner.parts.data())] = i;
@@ -111,6 +125,7 @@ arranged_type& layouts::arrange(const type& source, std::map<const type*, arrang
     return *found->second;
   auto& result = *(known[&source] = &types_.emplace_back());
   result.what = source.what;
+  result.plain = shortcut_for(source);
   result.bytes = source.bytes;
   result.source = &source;
   for (const auto& member : source.parts) {

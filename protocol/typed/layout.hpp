@@ -25,10 +25,21 @@ struct arranged_part {
   std::size_t absent_layout = 0;
 };
 
+/// The types that the codec handles without a call, if a value is one object.
+enum class shortcut : std::uint8_t { none, string, uint32, uint64, int32, int64 };
+
 struct arranged_type {
+  /// A stored part, with all that the codec's inner loop needs in one place.
+  struct step {
+    shortcut plain;
+    std::uint64_t position;
+    const arranged_type* of;
+    const arranged_part* part;
+  };
   /// What one layout stores of the type.
   struct selection {
     std::vector<const arranged_part*> stored; ///< in their stored order
+    std::vector<step> steps;                  ///< likewise
     std::vector<const arranged_part*> omitted;
     /// For each of `parts`, its index in `stored`.
     std::vector<std::size_t> stored_index;
@@ -36,6 +47,7 @@ struct arranged_type {
   };
 
   kind what = kind::nothing;
+  shortcut plain = shortcut::none;
   std::size_t bytes = 0;
   const type* source = nullptr;
   std::vector<arranged_part> parts; ///< in the order of `source`, but enumerators by their bits

@@ -80,7 +80,7 @@ void require_read() {
 /// Makes a `state_machine` out of a struct. It saves and loads the state in one step.
 template <class State>
 class typed_machine final : public typed::basic_machine {
-  TROUPE_REPORT(typed::mistake_in<State>);
+  static_assert(typed::report<typed::mistake_in<State>>::is_done);
 
  public:
   typed_machine() : basic_machine(typed::program_of<State>(), 1), state_() {}
@@ -125,7 +125,7 @@ std::unique_ptr<state_machine> make_typed_machine() {
 /// The highest version that the changes of a state, its commands and their replies declare; otherwise 1.
 template <class State>
 std::uint32_t version_of() {
-  TROUPE_REPORT(typed::mistake_in<State>);
+  static_assert(typed::report<typed::mistake_in<State>>::is_done);
   return typed::program_of<State>().version();
 }
 
@@ -141,8 +141,7 @@ const State& state_of(const state_machine& machine) {
 /// Returns any value that Troupe can store as one line for people, such as `{amount: 30, from: "ann"}`.
 template <class T>
 std::string show(const T& value) {
-  constexpr auto found = typed::check_type<T, true>();
-  TROUPE_REPORT(found);
+  static_assert(typed::report<typed::mistake_in_value<T>>::is_done);
   static const auto* const described = &typed::build_type(typed::describe<T>);
   return typed::show(*described, std::addressof(value));
 }
@@ -150,8 +149,8 @@ std::string show(const T& value) {
 /// Encodes a command of this state.
 template <class State, class Command>
 command encode_command(const Command& cmd) {
-  TROUPE_REPORT(typed::mistake_in<State>);
-  TROUPE_REPORT((typed::mistake_in_submission<State, Command>));
+  static_assert(typed::report<typed::mistake_in<State>>::is_done);
+  static_assert(typed::report<typed::mistake_in_submission<State, Command>>::is_done);
   return typed::handler_of<State, Command>().encode(std::addressof(cmd));
 }
 

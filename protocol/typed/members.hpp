@@ -14,16 +14,22 @@
 
 /// Lists all enumerators of an enum, as in `TROUPE_ENUM(colour, red, green);`. It must stand in the namespace
 /// of that enum, outside of any class. They are stored by name, so their order and their numbers may change.
+// clang-format off
 #define TROUPE_ENUM(type, ...)                                                                               \
+  _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic error \"-Wswitch\"")                                \
+  [[maybe_unused]] constexpr void add_the_missing_enumerator_to_TROUPE_ENUM(type troupe_value) {             \
+    using troupe_enum = type;                                                                                \
+    switch (troupe_value) { TROUPE_FOR_MANY(TROUPE_ENUM_CASE, __VA_ARGS__) break; }                          \
+  }                                                                                                          \
+  _Pragma("GCC diagnostic pop")                                                                              \
   template <class Visit>                                                                                     \
   constexpr ::std::string_view troupe_enumerators(type*, Visit&& visit) {                                    \
     using troupe_enum = type;                                                                                \
-    _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic error \"-Wswitch\"") switch (troupe_enum{}) {     \
-      /* Add the missing enumerator to TROUPE_ENUM. */ TROUPE_FOR_MANY(TROUPE_ENUM_CASE, __VA_ARGS__) break; \
-    }                                                                                                        \
-    _Pragma("GCC diagnostic pop") TROUPE_FOR_MANY(TROUPE_VISIT_ENUMERATOR, __VA_ARGS__) return #type;        \
+    TROUPE_FOR_MANY(TROUPE_VISIT_ENUMERATOR, __VA_ARGS__)                                                    \
+    return #type;                                                                                            \
   }                                                                                                          \
   static_assert(::std::is_enum_v<type>)
+// clang-format on
 
 #define TROUPE_ENUM_CASE(enumerator) case troupe_enum::enumerator:
 #define TROUPE_VISIT_ENUMERATOR(enumerator) visit(#enumerator, troupe_enum::enumerator);

@@ -1,12 +1,14 @@
 // The actors of an application use real nodes. These tests are a program of their own, because TSan cannot
 // follow ordinary actors of the packaged CAF.
 
-#include "actors/node/caf_handle.hpp"
+#include "actors/node/typed_handle.hpp"
 #include "test/node/node_fixture.hpp"
+#include "test/support/typed_shop.hpp"
 
 #include <caf/actor_system_config.hpp>
 #include <caf/binary_deserializer.hpp>
 #include <caf/binary_serializer.hpp>
+#include <caf/event_based_actor.hpp>
 #include <caf/scoped_actor.hpp>
 #include <caf/typed_event_based_actor.hpp>
 
@@ -142,6 +144,33 @@ TEST_CASE_FIXTURE(node_fixture, "a pending request keeps its handle alive") {
   auto write = app.request(spawn_handle(app.system, start(0)), command{"SET", "k", "v"});
   start_all();
   CHECK(app.await<reply>(std::move(write)).outcome == outcome::ok);
+}
+
+TEST_CASE_FIXTURE(node_fixture, "actors ask typed commands, and an error of CAF is a failure") {
+  using namespace shop_v1;
+  make_state = {};
+  typed_node<shop> node(options_of(0, 1));
+  actor_fixture app;
+  const auto handle = spawn_admin_handle(app.system, node);
+  CHECK(ask(app.self, handle, stock{"tea", 2}).get());
+  CHECK(ask(app.self, handle, look{"tea"}, freshness::stale).get().value().count == 2);
+
+  std::promise<std::string> shown;
+  const auto client = [](caf::event_based_actor* self, const typed_handle<shop>& store,
+                         std::promise<std::string>* out) {
+    ask(self, store, buy{"tea"}).await([=, once = std::make_unique<int>()](const result_of<shop, buy>&) {
+      ask(self, store, buy{"jam"}).then([=](const auto& result) { out->set_value(show(result)); });
+    });
+  };
+  app.system.spawn(client, typed_handle<shop>(handle), &shown);
+  CHECK(shown.get_future().get() == "error(sold_out)");
+
+  const typed_node<shop> without_quorum(options_of(1));
+  const auto waiting = spawn_handle(app.system, without_quorum);
+  CHECK(ask(app.self, waiting, buy{"tea"}, std::chrono::milliseconds(1)).get().error().outcome ==
+        outcome::unknown);
+  CHECK(ask(app.self, waiting, look{"tea"}, std::chrono::milliseconds(1)).get().error().outcome ==
+        outcome::no_effect);
 }
 
 TEST_CASE_FIXTURE(actor_fixture, "CAF serializes any command and reply, and refuses an unknown outcome") {

@@ -34,7 +34,7 @@ struct typed_chaos_options {
 ///   downgrade nodes among their faults
 template <class State, class Previous = void>
 std::optional<chaos_failure> run_chaos(typed_chaos_options<State> options = {}) {
-  TROUPE_REPORT(typed::mistake_in<State>);
+  static_assert(typed::report<typed::mistake_in<State>>::is_done);
   options = typed::with_program<State>(std::move(options));
   chaos_options untyped{.make_state = options.make_state,
                         .make_command = [](random_source& rng) { return random_command<State>(rng).encoded; },

@@ -34,7 +34,7 @@ cluster_options without_default_state(cluster_options options);
 /// `execute<counter_v2>(reset{})`.
 template <class State>
 class typed_cluster : public test_cluster {
-  TROUPE_REPORT(typed::mistake_in<State>);
+  static_assert(typed::report<typed::mistake_in<State>>::is_done);
 
  public:
   /// `make_state` is optional. It must create a `typed_machine<State>`. `version` is raised to the highest
@@ -42,14 +42,19 @@ class typed_cluster : public test_cluster {
   explicit typed_cluster(cluster_options options = {})
       : test_cluster(typed::with_program<State>(without_default_state(std::move(options)))) {}
 
-  /// Submits a command, and runs until it has a result. The second argument may be a timeout, or the
-  /// `freshness` of a read.
-  template <class Program = State, class Command, class... Option>
-  result_of<Program, Command> execute(const Command& cmd, Option... options) {
+  /// Submits a command, and runs until it has a result.
+  template <class Program = State, class Command>
+  result_of<Program, Command> execute(const Command& cmd, duration timeout = std::chrono::seconds(30)) {
     const auto sent = encode_command<Program>(cmd);
-    auto value = test_cluster::execute(sent, options...);
+    auto value = test_cluster::execute(sent, timeout);
     return decode_reply<Program, Command>(
         sent, reply_of(*this, sent, std::move(value), !typed::has_apply<Program, Command>));
+  }
+  template <class Program = State, class Command>
+  result_of<Program, Command> read_stale(replica_id at, const Command& cmd) {
+    const auto sent = encode_command<Program>(cmd);
+    typed::require_read<Program, Command>();
+    return decode_reply<Program, Command>(sent, test_cluster::read_stale(at, sent));
   }
 
   /// A request of this cluster, which knows the type of its reply.

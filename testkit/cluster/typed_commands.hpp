@@ -24,7 +24,7 @@ struct any_command {
 /// now and then an extreme one.
 template <class State>
 any_command<State> random_command(random_source& rng) {
-  TROUPE_REPORT(typed::mistake_in<State>);
+  static_assert(typed::report<typed::mistake_in<State>>::is_done);
   return any_command<State>(random_command(typed::program_of<State>(), rng));
 }
 

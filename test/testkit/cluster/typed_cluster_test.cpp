@@ -21,6 +21,7 @@ TEST_CASE_FIXTURE(typed_fixture<v1::shop>,
   CHECK(execute(v1::buy{"tea"}).value().error() == v1::refusal::sold_out);
   CHECK(state(elect()).sold == 1);
 
+  CHECK(read_stale(elect(), v1::look{"tea"}).value().count == 0);
   const auto pending = submit(v1::look{"tea"});
   CHECK(!result(pending));
   run_for(1s);
@@ -132,9 +133,21 @@ TEST_CASE("typed chaos: generated commands find an overflow, and the report show
                                    .invariant = &careless_bank::audit}));
 }
 
+template <class Amount>
+struct payments {
+  struct pay {
+    Amount amount;
+    TROUPE_FIELDS("pay", amount);
+  };
+  using commands = troupe::commands<pay>;
+  TROUPE_FIELDS("payments");
+  void apply(const pay&) {}
+};
+
 TEST_CASE("typed chaos: a change that is not declared is found") {
-  const auto failure = run_chaos<careless_bank, v1::shop>({.runs = 8});
-  CHECK(failure);
+  const auto failure = run_chaos<payments<std::int64_t>, payments<std::int32_t>>({.runs = 8});
+  REQUIRE(failure);
+  CHECK_MESSAGE(failure->report.contains("pay{amount: "), failure->report);
 }
 
 struct everything {
