@@ -4,10 +4,8 @@
 #include "actors/state/exactly_once.hpp"
 #include "actors/state/replicated_state.hpp"
 
-#include <boost/container/deque.hpp>
-#include <boost/container/flat_map.hpp>
-
 #include <deque>
+#include <flat_map>
 #include <map>
 #include <optional>
 #include <unordered_map>
@@ -110,8 +108,7 @@ class router : public actor_base<router_actor, replica_handles> {
   /// All pending requests. The value is set for writes that are proposed or in the log. Iteration order must
   /// not affect behaviour.
   std::unordered_map<request_id, std::optional<pending_write>, request_id_hash> pending_;
-  boost::container::flat_multimap<log_index, request_id, std::less<>,
-                                  boost::container::deque<std::pair<log_index, request_id>>>
+  std::flat_multimap<log_index, request_id, std::less<>, std::deque<log_index>, std::deque<request_id>>
       by_index_;
   std::deque<request_id> proposed_; ///< the writes that await an outcome from Raft, in order
   term_number min_pending_term_;    ///< no pending write in the log has an earlier term

@@ -5,7 +5,7 @@ configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @O
 
 troupe_library(troupe_command_line PRECOMPILE cli
   SOURCES command_line.cpp output_file.cpp program.cpp
-  PUBLIC CLI11::CLI11 fmt::fmt troupe_input_file troupe_protocol)
+  PUBLIC CLI11::CLI11 troupe_input_file troupe_protocol)
 target_include_directories(troupe_command_line PUBLIC ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe_command_line PRIVATE troupe_protocol)
 

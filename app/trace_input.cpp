@@ -5,8 +5,9 @@
 #include "app/trace_file.hpp"
 
 #include <algorithm>
-#include <fmt/chrono.h>
+#include <chrono>
 #include <fmt/format.h>
+#include <format>
 #include <forward_list>
 
 namespace troupe::app {
@@ -38,7 +39,8 @@ run_files read_recordings(const std::vector<std::string>& paths, std::FILE* warn
 
 std::string format_date(const run_files& files) {
   const auto date_ms = std::ranges::min_element(files, {}, &trace::recording::date_ms)->date_ms;
-  return date_ms == 0 ? "unknown" : fmt::format("{:%F %T}", fmt::gmtime(std::time_t{date_ms / 1000}));
+  const std::chrono::sys_seconds date(std::chrono::seconds(date_ms / 1000));
+  return date_ms == 0 ? "unknown" : std::format("{:%F %T}", date);
 }
 
 /// The longest time that the files of one clock cover, in seconds.

@@ -3,6 +3,7 @@ troupe_library(troupe_protocol INSTALL
   SOURCES
     base64.cpp
     command.cpp
+    library_layout.cpp
     validation.cpp
     stable_hasher.cpp
     raft/backlog_detector.cpp
@@ -44,7 +45,6 @@ troupe_library(troupe_protocol INSTALL
     random_source.cpp
     state_checksum.cpp
     raft/membership_planner.cpp
-  PUBLIC fmt::fmt troupe_boost
   PRIVATE troupe_rapidjson troupe_xxhash)
 
 # What a cluster on a real network needs besides Raft: addresses, founding, time, and the monitoring of connections.

@@ -1,10 +1,10 @@
 #pragma once
 // Client requests and replies, independent of the wire protocol.
 
-#include "protocol/command.hpp"
-#include "protocol/fields.hpp"
-#include "protocol/request_id.hpp"
-#include "protocol/types.hpp"
+#include "troupe/protocol/command.hpp"
+#include "troupe/protocol/fields.hpp"
+#include "troupe/protocol/request_id.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <optional>
 #include <string>

@@ -1,5 +1,5 @@
 #pragma once
-#include "protocol/fields.hpp"
+#include "troupe/protocol/fields.hpp"
 
 #include <compare>
 #include <string>

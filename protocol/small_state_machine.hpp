@@ -2,9 +2,9 @@
 // A base class for custom state machines with little state; see docs/examples/bank.cpp. The state is saved
 // and loaded in one step, which blocks the replica. For a large state, implement state_machine directly.
 
-#include "protocol/snapshot_format.hpp"
-#include "protocol/state_machine.hpp"
-#include "protocol/whole_snapshot.hpp"
+#include "troupe/protocol/snapshot_format.hpp"
+#include "troupe/protocol/state_machine.hpp"
+#include "troupe/protocol/whole_snapshot.hpp"
 
 #include <stdexcept>
 #include <type_traits>

@@ -1,10 +1,10 @@
 #pragma once
 // The replicated state machine (section 2). Raft orders the commands; this interface executes them.
 
-#include "protocol/client_messages.hpp"
-#include "protocol/command.hpp"
-#include "protocol/raft/snapshot_reader.hpp"
-#include "protocol/types.hpp"
+#include "troupe/protocol/client_messages.hpp"
+#include "troupe/protocol/command.hpp"
+#include "troupe/protocol/raft/snapshot_reader.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,8 @@
 #pragma once
 // Strong types for Raft's terms, indexes, ids and times.
 
+#include "troupe/protocol/library_layout.hpp"
+
 #include <chrono>
 #include <compare>
 #include <cstdint>

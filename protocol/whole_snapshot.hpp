@@ -1,8 +1,8 @@
 #pragma once
 // Saves and loads a snapshot in one step, for the state machines that do not work in parts.
 
-#include "protocol/snapshot_format.hpp"
-#include "protocol/state_machine.hpp"
+#include "troupe/protocol/snapshot_format.hpp"
+#include "troupe/protocol/state_machine.hpp"
 
 #include <utility>
 #include <vector>

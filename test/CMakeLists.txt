@@ -75,7 +75,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU) # Clang has no reflection yet
 endif()
 if(NOT TROUPE_SANITIZE)
   add_test(NAME "each likely mistake in a typed state machine gives one compiler error"
-    COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/protocol/typed_mistakes_test.py ${CMAKE_CXX_COMPILER} -I${PROJECT_SOURCE_DIR})
+    COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/protocol/typed_mistakes_test.py ${CMAKE_CXX_COMPILER}
+            "-I$<JOIN:$<TARGET_PROPERTY:troupe_testkit,INTERFACE_INCLUDE_DIRECTORIES>,;-I>"
+    COMMAND_EXPAND_LISTS)
 endif()
 
 # Replicas for virtual time. They lack troupe_options, because a sanitized program runs only on real time.

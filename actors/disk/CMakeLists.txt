@@ -17,4 +17,4 @@ troupe_library(troupe_disk INSTALL
   PRIVATE troupe_isal troupe_zstd)
 
 # Reads the text files that users name.
-troupe_library(troupe_input_file INSTALL SOURCES input_file.cpp PUBLIC fmt::fmt)
+troupe_library(troupe_input_file INSTALL SOURCES input_file.cpp)

@@ -3,13 +3,14 @@
 #include "actors/net/authorities.hpp"
 
 #include <arpa/inet.h>
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <array>
+#include <chrono>
+#include <format>
 #include <memory>
 
 namespace troupe::net {
@@ -119,7 +120,7 @@ void check_handshake(SSL_CTX* server, SSL_CTX* client, const tls_files& files, s
 } // namespace
 
 std::string format_unix_seconds(std::int64_t seconds) {
-  return fmt::format("{:%Y-%m-%d %H:%M:%S} UTC", fmt::gmtime(static_cast<std::time_t>(seconds)));
+  return std::format("{:%F %T} UTC", std::chrono::sys_seconds(std::chrono::seconds(seconds)));
 }
 
 /// Short-lived certificates are renewed routinely, by default after two thirds of their lifetime.

@@ -5,7 +5,7 @@
 //   const auto handle = troupe::spawn_handle(system, node);
 //   self->request(handle, 15s, troupe::command{"GET", "key"}).then([](const troupe::reply& result) { ... });
 
-#include "actors/node/node.hpp"
+#include "troupe/actors/node/node.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/allowed_unsafe_message_type.hpp>

@@ -9,9 +9,9 @@
 //                      .data = "data/a"});
 //   const troupe::reply result = node.submit({"DEPOSIT", "ann", "10"}).get();
 
-#include "actors/node/types.hpp"
-#include "actors/state/key_value_store.hpp"
-#include "protocol/small_state_machine.hpp"
+#include "troupe/actors/node/types.hpp"
+#include "troupe/actors/state/key_value_store.hpp"
+#include "troupe/protocol/small_state_machine.hpp"
 
 #include <chrono>
 #include <filesystem>

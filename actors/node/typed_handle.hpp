@@ -6,8 +6,8 @@
 //   troupe::ask(self, bank, balance{"bob"}).then([](std::expected<std::uint64_t, troupe::failure> amount) {
 //   ... });
 
-#include "actors/node/caf_handle.hpp"
-#include "actors/node/typed_node.hpp"
+#include "troupe/actors/node/caf_handle.hpp"
+#include "troupe/actors/node/typed_node.hpp"
 
 #include <caf/error.hpp>
 

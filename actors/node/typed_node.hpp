@@ -7,8 +7,8 @@
 //                                     .data = "data/a"});
 //   const std::expected<std::int64_t, troupe::failure> total = node.submit(get{}).get();
 
-#include "actors/node/node.hpp"
-#include "actors/node/typed_result.hpp"
+#include "troupe/actors/node/node.hpp"
+#include "troupe/actors/node/typed_result.hpp"
 
 namespace troupe {
 

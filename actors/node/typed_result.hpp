@@ -1,8 +1,8 @@
 #pragma once
 // What the caller of a typed command gets.
 
-#include "actors/node/types.hpp"
-#include "protocol/typed/machine.hpp"
+#include "troupe/actors/node/types.hpp"
+#include "troupe/protocol/typed/machine.hpp"
 
 #include <expected>
 #include <optional>

@@ -1,7 +1,7 @@
 #pragma once
 // What a `troupe::node` tells its caller.
 
-#include "protocol/state_machine.hpp"
+#include "troupe/protocol/state_machine.hpp"
 
 #include <cstdint>
 #include <map>

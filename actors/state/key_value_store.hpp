@@ -1,7 +1,7 @@
 #pragma once
 // The state machine of the course replica.
 
-#include "protocol/small_state_machine.hpp"
+#include "troupe/protocol/small_state_machine.hpp"
 
 #include <map>
 

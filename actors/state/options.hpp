@@ -1,8 +1,8 @@
 #pragma once
 // The options of the actor that owns the state machine.
 
-#include "protocol/raft/snapshot_reader.hpp"
-#include "protocol/types.hpp"
+#include "troupe/protocol/raft/snapshot_reader.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <algorithm>
 #include <cstddef>

@@ -28,7 +28,7 @@ troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/play.html playground_page.cpp
   HEADER app/sim/play/embedded.hpp NAMESPACE troupe::sim FUNCTION playground_page)
 troupe_library(troupe_play_server
   SOURCES play/line_editor.cpp play/local_server.cpp ${CMAKE_CURRENT_BINARY_DIR}/lessons.cpp ${CMAKE_CURRENT_BINARY_DIR}/playground_page.cpp
-  PRIVATE fmt::fmt troupe_boost troupe_libedit)
+  PRIVATE troupe_libedit)
 
 troupe_library(troupe_sim_program PRECOMPILE caf
   SOURCES

@@ -1,9 +1,9 @@
 #pragma once
 // Log entries and their payloads.
 
-#include "protocol/fields.hpp"
-#include "protocol/raft/entry_data.hpp"
-#include "protocol/types.hpp"
+#include "troupe/protocol/fields.hpp"
+#include "troupe/protocol/raft/entry_data.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <algorithm>
 #include <memory>

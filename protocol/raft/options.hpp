@@ -1,9 +1,9 @@
 #pragma once
 // Raft tuning options. The defaults suit a single machine or a LAN.
 
-#include "protocol/raft/entry.hpp"
-#include "protocol/raft/snapshot_reader.hpp"
-#include "protocol/types.hpp"
+#include "troupe/protocol/raft/entry.hpp"
+#include "troupe/protocol/raft/snapshot_reader.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <algorithm>
 #include <cstddef>

@@ -1,7 +1,7 @@
 #pragma once
 // The interface for parsing a snapshot incrementally.
 
-#include "protocol/types.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <optional>
 #include <string>

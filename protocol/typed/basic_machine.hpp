@@ -1,8 +1,8 @@
 #pragma once
 // The part of `typed_machine` that does not depend on the user's types.
 
-#include "protocol/state_machine.hpp"
-#include "protocol/typed/program.hpp"
+#include "troupe/protocol/state_machine.hpp"
+#include "troupe/protocol/typed/program.hpp"
 
 namespace troupe::typed {
 

@@ -1,8 +1,8 @@
 #pragma once
 // Collects the descriptions of a type and of all types within it.
 
-#include "protocol/typed/changes.hpp"
-#include "protocol/typed/type.hpp"
+#include "troupe/protocol/typed/changes.hpp"
+#include "troupe/protocol/typed/type.hpp"
 
 #include <vector>
 

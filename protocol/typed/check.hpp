@@ -1,8 +1,8 @@
 #pragma once
 // Turns the mistakes in a typed state machine into one compiler error each, which says what to change.
 
-#include "protocol/typed/kinds.hpp"
-#include "protocol/typed/program.hpp"
+#include "troupe/protocol/typed/kinds.hpp"
+#include "troupe/protocol/typed/program.hpp"
 
 #include <string>
 #include <string_view>

@@ -2,8 +2,8 @@
 // Derives the description of a C++ type. These few functions are all that is compiled for each of a user's
 // types.
 
-#include "protocol/typed/catalog.hpp"
-#include "protocol/typed/kinds.hpp"
+#include "troupe/protocol/typed/catalog.hpp"
+#include "troupe/protocol/typed/kinds.hpp"
 
 #include <iterator>
 #include <memory>

@@ -2,8 +2,8 @@
 // Decides what kind of type a C++ type is. Containers are recognized by their members, so their headers need
 // not be included, and those of other libraries work too.
 
-#include "protocol/typed/members.hpp"
-#include "protocol/typed/type.hpp"
+#include "troupe/protocol/typed/members.hpp"
+#include "troupe/protocol/typed/type.hpp"
 
 #include <array>
 #include <expected>

@@ -23,9 +23,9 @@
 // `typed_node`, `typed_cluster` and `run_chaos` take such a struct. What this header declares is for the
 // places that want a `state_machine` or a `command`.
 
-#include "protocol/typed/basic_machine.hpp"
-#include "protocol/typed/check.hpp"
-#include "protocol/typed/describe.hpp"
+#include "troupe/protocol/typed/basic_machine.hpp"
+#include "troupe/protocol/typed/check.hpp"
+#include "troupe/protocol/typed/describe.hpp"
 
 #include <stdexcept>
 

@@ -1,8 +1,8 @@
 #pragma once
 // How Troupe finds the fields of a struct and the enumerators of an enum: in their lists, or by reflection.
 
-#include "protocol/fields.hpp"
-#include "protocol/types.hpp"
+#include "troupe/protocol/fields.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <chrono>
 #include <string_view>

@@ -1,9 +1,9 @@
 #pragma once
 // All that Troupe knows about a typed state machine, without its C++ types: its state, commands and replies.
 
-#include "protocol/command.hpp"
-#include "protocol/state_machine.hpp"
-#include "protocol/typed/type.hpp"
+#include "troupe/protocol/command.hpp"
+#include "troupe/protocol/state_machine.hpp"
+#include "troupe/protocol/typed/type.hpp"
 
 #include <memory>
 #include <optional>

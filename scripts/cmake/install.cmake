@@ -7,14 +7,14 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME troupe-dev)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 set(programs troupe-check troupe-replica troupe-sim troupe-trace)
 # The headers that docs/node.md, docs/library.md and docs/histories.md name.
-set(headers testkit/cluster/test_cluster.hpp testkit/cluster/machine_chaos.hpp testkit/cluster/doctest_fixture.hpp
+set(headers state_machine.hpp testkit.hpp doctest.hpp
     testkit/check/history/linearizable.hpp testkit/check/history/read.hpp testkit/check/history/write.hpp)
 set(unstable_headers testkit/cluster/course_cluster.hpp testkit/cluster/node_cluster.hpp
     actors/replica.hpp actors/disk/memory_storage.hpp)
 set(troupe_has_node OFF)
 if(TARGET troupe_node)
   set(troupe_has_node ON)
-  list(APPEND headers actors/node/node.hpp actors/node/caf_handle.hpp)
+  list(APPEND headers node.hpp caf.hpp)
 endif()
 if(TROUPE_BUILD_SERVER)
   list(APPEND programs troupe-admin troupe-server troupe-server-tools)
@@ -24,8 +24,8 @@ install(TARGETS ${programs} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONEN
 
 install(CODE "
   include([[${CMAKE_CURRENT_LIST_DIR}/install_headers.cmake]])
-  troupe_install_headers([[${PROJECT_SOURCE_DIR}]] [[${CMAKE_INSTALL_INCLUDEDIR}/troupe]] ${headers})
-  troupe_install_headers([[${PROJECT_SOURCE_DIR}]] [[${CMAKE_INSTALL_INCLUDEDIR}/troupe/unstable]] ${unstable_headers})")
+  troupe_install_headers([[${PROJECT_SOURCE_DIR}]] [[${CMAKE_INSTALL_INCLUDEDIR}/troupe]] troupe/ ${headers})
+  troupe_install_headers([[${PROJECT_SOURCE_DIR}]] [[${CMAKE_INSTALL_INCLUDEDIR}/troupe/unstable]] \"\" ${unstable_headers})")
 
 install(EXPORT Troupe NAMESPACE Troupe:: FILE TroupeTargets.cmake DESTINATION ${package_directory})
 # These work only once installed. In the build's root, find_package would take them whenever bin/ is on the PATH.

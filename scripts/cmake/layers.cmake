@@ -1,6 +1,9 @@
 # Enforces the dependencies between source folders. The repository's root is not on any include path. Instead, each
 # folder is exposed through a symbolic link in a directory of its own, so an include of a folder that is not listed
 # does not compile. scripts/lint rejects includes with `..`, which would get around this.
+#
+# Public headers include each other through a second link, as "troupe/protocol/types.hpp", because a user's include path
+# may have a protocol/types.hpp of its own.
 
 # Sets the include directories of every target defined in or below `directory`.
 function(troupe_expose_layers directory)
@@ -8,8 +11,11 @@ function(troupe_expose_layers directory)
   foreach(target IN LISTS targets)
     get_target_property(type ${target} TYPE)
     if(NOT type STREQUAL UTILITY)
-      target_include_directories(${target} PUBLIC ${ARGN} $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/troupe>
-                                 $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/troupe/unstable>)
+      # BEFORE: ahead of what an including project has added for all its targets.
+      target_include_directories(${target} BEFORE PUBLIC ${ARGN} $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
+      foreach(folder "" /troupe /troupe/unstable)
+        target_include_directories(${target} INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}${folder}>)
+      endforeach()
     endif()
   endforeach()
   get_directory_property(children DIRECTORY ${directory} SUBDIRECTORIES)
@@ -26,9 +32,11 @@ function(troupe_add_layer folder)
   cmake_parse_arguments(arg "" "" "USES" ${ARGN})
   string(REPLACE / - name ${folder})
   set(exposed ${PROJECT_BINARY_DIR}/include/${name})
-  get_filename_component(parent ${exposed}/${folder} DIRECTORY)
-  file(MAKE_DIRECTORY ${parent})
-  file(CREATE_LINK ${PROJECT_SOURCE_DIR}/${folder} ${exposed}/${folder} SYMBOLIC)
+  foreach(link ${exposed}/${folder} ${exposed}/troupe/${folder})
+    get_filename_component(parent ${link} DIRECTORY)
+    file(MAKE_DIRECTORY ${parent})
+    file(CREATE_LINK ${PROJECT_SOURCE_DIR}/${folder} ${link} SYMBOLIC)
+  endforeach()
 
   set(visible $<BUILD_INTERFACE:${exposed}>)
   foreach(used IN LISTS arg_USES)

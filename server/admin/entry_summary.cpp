@@ -4,11 +4,11 @@
 #include "protocol/raft/entry.hpp"
 #include "server/store/dispatch/commands.hpp"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <charconv>
-#include <ctime>
+#include <chrono>
+#include <format>
 
 namespace troupe::admin {
 
@@ -154,8 +154,8 @@ std::optional<write_position> parse_position(std::string_view text) {
 }
 
 std::string format_utc(wall_time log_time, std::chrono::milliseconds unix_offset) {
-  const auto seconds = static_cast<std::time_t>((log_time.ms + unix_offset.count()) / 1'000);
-  return fmt::format("{:%Y-%m-%d %H:%M:%S}", fmt::gmtime(seconds));
+  const std::chrono::seconds seconds((log_time.ms + unix_offset.count()) / 1'000);
+  return std::format("{:%F %T}", std::chrono::sys_seconds(seconds));
 }
 
 std::optional<wall_time> parse_time(const std::string& text) {

@@ -1,5 +1,5 @@
 // Smoke test for the installed package: a real node, in the directory `data`.
-#include <actors/node/node.hpp>
+#include <troupe/node.hpp>
 
 #if defined(CAF_VERSION) || defined(FMT_VERSION) || defined(OPENSSL_VERSION_NUMBER)
 #error "the node's header must include neither CAF, fmt nor OpenSSL"

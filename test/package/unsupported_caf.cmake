@@ -34,3 +34,7 @@ endfunction()
 file(WRITE ${WORK}/1.1.0/caf/detail/build_config.hpp "#define CAF_VERSION 0100\n#define CAF_VERSION_STR \"1.1.0\"\n")
 configure("Generating done" -DCAF_ROOT=${WORK}/1.1.0 -DCAF_INCLUDE_DIR=${WORK}/1.1.0)
 configure("CAF_ROOT is" -DCAF_ROOT=${WORK}/missing)
+
+# A snapshot of CAF's main branch has the version of a release, but another scheduler.
+file(WRITE ${WORK}/1.1.0/caf/resumable.hpp "virtual void resume(scheduler* context, uint64_t event_id) = 0;\n")
+configure("is a snapshot" -DCAF_ROOT=${WORK}/1.1.0)

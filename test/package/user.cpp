@@ -1,6 +1,6 @@
 // Smoke test for the installed package: a leader failover in an in-process cluster, and a chaos run.
-#include <testkit/cluster/machine_chaos.hpp>
-#include <testkit/cluster/test_cluster.hpp>
+#include <testkit/cluster/test_cluster.hpp> // a header's own path works too
+#include <troupe/testkit.hpp>
 
 #include <cstdio>
 

@@ -11,8 +11,8 @@ import subprocess
 import sys
 
 PRELUDE = """
-#include "actors/node/typed_node.hpp"
-#include "testkit/cluster/typed_chaos.hpp"
+#include <troupe/node.hpp>
+#include <troupe/testkit.hpp>
 #include <queue>
 #include <unordered_map>
 struct add { int amount; TROUPE_FIELDS("add", amount); };

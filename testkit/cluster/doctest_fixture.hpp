@@ -16,9 +16,9 @@
 //     banks() : cluster_fixture({.make_state = [] { return std::make_unique<bank>(); }}) {}
 //   };
 
-#include "testkit/cluster/current_test.hpp"
-#include "testkit/cluster/doctest_printing.hpp"
-#include "testkit/cluster/test_cluster.hpp"
+#include "troupe/testkit/cluster/current_test.hpp"
+#include "troupe/testkit/cluster/doctest_printing.hpp"
+#include "troupe/testkit/cluster/test_cluster.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,9 +1,9 @@
 #pragma once
 // Lets doctest print the types that a cluster returns. Include it before the first check of such a type.
 
-#include "protocol/quote.hpp"
-#include "testkit/cluster/machine_chaos.hpp"
-#include "testkit/cluster/test_cluster.hpp"
+#include "troupe/protocol/quote.hpp"
+#include "troupe/testkit/cluster/machine_chaos.hpp"
+#include "troupe/testkit/cluster/test_cluster.hpp"
 
 #include <doctest/doctest.h>
 

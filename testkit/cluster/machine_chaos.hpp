@@ -9,12 +9,12 @@
 //   if (failure)
 //     std::puts(failure->report.c_str());
 
-#include "actors/state/key_value_store.hpp"
-#include "protocol/command.hpp"
-#include "protocol/random_source.hpp"
-#include "protocol/small_state_machine.hpp"
-#include "testkit/cluster/state_invariant.hpp"
-#include "testkit/cluster/usage_error.hpp"
+#include "troupe/actors/state/key_value_store.hpp"
+#include "troupe/protocol/command.hpp"
+#include "troupe/protocol/random_source.hpp"
+#include "troupe/protocol/small_state_machine.hpp"
+#include "troupe/testkit/cluster/state_invariant.hpp"
+#include "troupe/testkit/cluster/usage_error.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -1,7 +1,7 @@
 #pragma once
 // Builds configurations for membership changes.
 
-#include "protocol/raft/entry.hpp"
+#include "troupe/protocol/raft/entry.hpp"
 
 #include <vector>
 

@@ -2,7 +2,7 @@
 // The faults of a simulated network. Each direction of each link can independently drop, duplicate, delay,
 // reorder and throttle messages, or be cut.
 
-#include "protocol/types.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <cstdint>
 #include <functional>

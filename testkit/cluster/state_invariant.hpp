@@ -1,6 +1,6 @@
 #pragma once
 
-#include "protocol/state_machine.hpp"
+#include "troupe/protocol/state_machine.hpp"
 
 #include <functional>
 #include <optional>

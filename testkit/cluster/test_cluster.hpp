@@ -9,16 +9,16 @@
 //   assert(cluster.get("colour") == "blue");  // runs until the next leader replies
 //   assert(cluster.verify().empty());         // no invariant violation, no wrong reply
 
-#include "actors/node/types.hpp"
-#include "actors/state/key_value_store.hpp"
-#include "actors/state/options.hpp"
-#include "protocol/raft/options.hpp"
-#include "protocol/small_state_machine.hpp"
-#include "testkit/check/history/history.hpp"
-#include "testkit/cluster/members.hpp"
-#include "testkit/cluster/network_links.hpp"
-#include "testkit/cluster/state_invariant.hpp"
-#include "testkit/cluster/usage_error.hpp"
+#include "troupe/actors/node/types.hpp"
+#include "troupe/actors/state/key_value_store.hpp"
+#include "troupe/actors/state/options.hpp"
+#include "troupe/protocol/raft/options.hpp"
+#include "troupe/protocol/small_state_machine.hpp"
+#include "troupe/testkit/check/history/history.hpp"
+#include "troupe/testkit/cluster/members.hpp"
+#include "troupe/testkit/cluster/network_links.hpp"
+#include "troupe/testkit/cluster/state_invariant.hpp"
+#include "troupe/testkit/cluster/usage_error.hpp"
 
 #include <deque>
 #include <functional>

@@ -6,8 +6,8 @@
 //   cluster.crash_leader();
 //   assert(cluster.execute(get{}) == 5);
 
-#include "actors/node/typed_result.hpp"
-#include "testkit/cluster/test_cluster.hpp"
+#include "troupe/actors/node/typed_result.hpp"
+#include "troupe/testkit/cluster/test_cluster.hpp"
 
 namespace troupe::testkit {
 

@@ -1,8 +1,8 @@
 #pragma once
 // Makes random commands out of their types.
 
-#include "protocol/random_source.hpp"
-#include "protocol/typed/machine.hpp"
+#include "troupe/protocol/random_source.hpp"
+#include "troupe/protocol/typed/machine.hpp"
 
 namespace troupe::testkit {
 

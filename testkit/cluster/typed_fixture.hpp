@@ -7,8 +7,8 @@
 //     CHECK(execute(get{}) == 5);
 //   }
 
-#include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/typed_cluster.hpp"
+#include "troupe/testkit/cluster/doctest_fixture.hpp"
+#include "troupe/testkit/cluster/typed_cluster.hpp"
 
 namespace troupe::testkit {
 

@@ -1,6 +1,8 @@
 #pragma once
 // A history of client operations on a key-value store: the input of the linearizability checker.
 
+#include "troupe/protocol/library_layout.hpp"
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>

@@ -2,7 +2,7 @@
 // Linearizability checker in the style of Knossos and Porcupine. A history is linearizable if each operation
 // can take effect atomically between its call and its return (Herlihy and Wing 1990).
 
-#include "testkit/check/history/history.hpp"
+#include "troupe/testkit/check/history/history.hpp"
 
 #include <chrono>
 #include <functional>

@@ -1,7 +1,7 @@
 #pragma once
 // Parses the three history formats specified in docs/histories.md.
 
-#include "testkit/check/history/history.hpp"
+#include "troupe/testkit/check/history/history.hpp"
 
 #include <stdexcept>
 

@@ -1,7 +1,7 @@
 #pragma once
 // Serializes histories in the native format (docs/histories.md).
 
-#include "testkit/check/history/history.hpp"
+#include "troupe/testkit/check/history/history.hpp"
 
 #include <iosfwd>
 

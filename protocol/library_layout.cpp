@@ -1,0 +1,3 @@
+#include "protocol/library_layout.hpp"
+
+extern "C" const char TROUPE_LAYOUT = 0;
