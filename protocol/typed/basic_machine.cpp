@@ -35,7 +35,11 @@ class basic_machine::call final : public invocation {
   void finish(const void* value) override {
     const auto& replies = handler_->replies();
     const auto version = write ? write->version : std::max(version_, machine_->version_);
-    reply = replies.encode(value, replies.version_for(value, version, new_fields::dropped));
+    try {
+      reply = replies.encode(value, replies.version_for(value, version, new_fields::dropped));
+    } catch (const unreadable&) { // no refusal, because the command has had its effect
+      reply = unwritable;
+    }
   }
 
   void note_refusal(std::string& note, std::string_view cause) const {
@@ -106,9 +110,9 @@ void basic_machine::upgrade_to(std::uint32_t version) {
   const auto& state = program_->state();
   for (const auto step : state.arrangement().versions())
     if (step > version_ && step <= version) {
-      reset_fields(state.root(), erased_state(), &arranged_part::since, step, never);
+      reset_fields(state.arrangement(), erased_state(), step - 1, step);
       on_upgrade(step);
-      reset_fields(state.root(), erased_state(), &arranged_part::until, step, step);
+      reset_fields(state.arrangement(), erased_state(), step, step);
       has_touched_later_fields_ = true;
     }
   version_ = version;
@@ -116,10 +120,10 @@ void basic_machine::upgrade_to(std::uint32_t version) {
 
 void basic_machine::reset_later_fields() {
   if (std::exchange(has_touched_later_fields_, false) && version_ != never)
-    reset_fields(program_->state().root(), erased_state(), &arranged_part::since, version_ + 1, never);
+    reset_fields(program_->state().arrangement(), erased_state(), version_, version_ + 1);
 }
 
-std::unique_ptr<snapshot_writer> basic_machine::take_snapshot() {
+std::unique_ptr<snapshot_writer> basic_machine::take_snapshot() try {
   const auto& state = program_->state();
   if (const auto* const newer = newest_part(state.root(), erased_state(), version_, new_fields::dropped))
     throw std::logic_error(
@@ -130,6 +134,8 @@ std::unique_ptr<snapshot_writer> basic_machine::take_snapshot() {
   out.number(version_);
   state.encode(erased_state(), version_, out);
   return std::make_unique<whole_snapshot_writer>(std::move(out).finish_in_blocks());
+} catch (const unreadable& error) {
+  throw std::logic_error(std::string("a snapshot of the state could not be loaded: ") + error.what());
 }
 
 void basic_machine::load(std::string_view snapshot) {

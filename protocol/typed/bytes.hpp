@@ -15,10 +15,12 @@ namespace troupe::typed {
 
 /// Begins each document. The first byte never occurs in UTF-8, and the last is the number of the format.
 inline constexpr std::string_view document_mark = "\xF7T\x01";
-/// How deep values may be nested.
+/// Stands for a command or a reply that cannot be encoded: a document with an empty schema, and one byte.
+inline constexpr std::string_view unwritable{"\xF7T\x01\x00\x01", 5};
+/// How deep containers and choices may be nested.
 inline constexpr std::size_t max_depth = 1'000;
 
-/// Says why bytes cannot be read.
+/// Says why bytes cannot be read, or why a value could not be read back.
 class unreadable : public std::runtime_error {
  public:
   using runtime_error::runtime_error;
@@ -58,16 +60,15 @@ class byte_writer {
     number(bytes.size());
     raw(bytes);
   }
+  /// The number of bytes so far.
+  std::size_t written() const { return full_bytes_ + size(); }
   std::string finish() && {
     buffer_.resize(size());
     if (full_.empty())
       return std::move(buffer_);
-    full_.push_back(std::move(buffer_));
-    std::size_t bytes = 0;
-    for (const auto& block : full_)
-      bytes += block.size();
     std::string all;
-    all.reserve(bytes);
+    all.reserve(written());
+    full_.push_back(std::move(buffer_));
     for (const auto& block : full_)
       all += block;
     return all;
@@ -92,6 +93,7 @@ class byte_writer {
   [[gnu::noinline]] void grow(std::size_t bytes) {
     buffer_.resize(size());
     if (buffer_.size() >= block_bytes / 2) {
+      full_bytes_ += buffer_.size();
       full_.push_back(std::exchange(buffer_, {}));
       bytes = std::max(bytes, block_bytes);
     }
@@ -103,6 +105,7 @@ class byte_writer {
   }
 
   std::vector<std::string> full_;
+  std::size_t full_bytes_ = 0;
   std::string buffer_;
   char* next_ = buffer_.data();
   char* end_ = next_;

@@ -118,6 +118,20 @@ constexpr bool lacks_a_member() {
 #endif
 }
 
+template <class Member, class Class>
+Class declaring_class(Member Class::*);
+
+/// Whether a class derives from a standard container, and has members of its own.
+template <class T>
+constexpr bool extends_a_container() {
+  if constexpr (requires { declaring_class(&T::clear); }) {
+    using container = decltype(declaring_class(&T::clear));
+    if constexpr (sizeof(T) > sizeof(container))
+      return name_in_source<container>().starts_with("std::");
+  }
+  return false;
+}
+
 /// @tparam Outer  the types around it, which ends the search in a type that contains itself
 template <class T, bool IsState, class... Outer>
 constexpr mistake check_type() {
@@ -140,6 +154,9 @@ constexpr mistake check_type() {
     return found;
   } else if constexpr (kind_of<T>::what == kind::converted && !std::is_default_constructible_v<T>) {
     return {"@ needs a default constructor, because Troupe loads into a new object", name_in_source<T>};
+  } else if constexpr (kind_of<T>::what != kind::converted && extends_a_container<T>()) {
+    return {"only the items of @ would be stored. Make its container a member instead of a base class",
+            name_in_source<T>};
   } else {
     return []<class... Part>(type_list<Part...>) {
       mistake found;

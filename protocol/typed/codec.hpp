@@ -27,6 +27,7 @@ class codec {
   /// Returns the start of each document of a version: the mark and the schema.
   const std::string& head(std::uint32_t version) const { return heads_[layouts_.index_for(version)]; }
   /// Appends a document. Precondition: `version_for` returns this version.
+  /// @throws unreadable if the value could not be read back, as does `version_for`
   void encode(const void* value, std::uint32_t version, byte_writer& out) const;
   std::string encode(const void* value, std::uint32_t version) const;
 
@@ -35,13 +36,21 @@ class codec {
   /// @throws unreadable, which names the fields that differ
   std::uint32_t decode(std::string_view document, void* value, std::uint32_t version = 0) const;
 
-  /// Encodes the absent values of the fields that a version omits. Empty if there are none.
+  /// Encodes the absent values of a command's fields that a version omits. Empty if there are none.
   const std::string& absent_values(std::uint32_t version) const {
     return absent_values_[layouts_.index_for(version)];
   }
   /// Checks that another program's `absent_values` agree with these, for the fields that both know.
   /// @throws unreadable
   void check_absent_values(std::string_view others, std::uint32_t version) const;
+
+  /// Checks that each absent value can be loaded. It loads them in their place, so no other thread may use
+  /// the description meanwhile.
+  /// @throws std::invalid_argument
+  void load_absent_values() const;
+  /// Checks that the schema of a document is enough to decode it, without its version.
+  /// @throws std::invalid_argument
+  void check_layouts_differ() const;
 
  private:
   void encode_absent_fields();

@@ -78,6 +78,7 @@ class decoder {
     }
     for (; count > 0; --count, first += of.bytes) {
       set_aside_ -= chosen.min_bytes;
+      after_item_ = in_.rest().size() - chosen.min_bytes;
       if (of.what == kind::record)
         read_record(chosen, first);
       else
@@ -170,32 +171,51 @@ class decoder {
       in_.number(0);
     else if (of.what == kind::converted)
       read_converted(of, value);
+    else if (is_choice(of.what))
+      read_choice(of, value);
     else
-      build(of, value, is_choice(of.what) ? read_choice(of) : read_count(of));
+      read_container(of, value);
   }
 
   void read_enumerator(const arranged_type& of, char* value) {
     const auto& named = of.layouts[layout_].stored;
     const auto index = in_.number(named.size());
-    const auto bits =
-        index < named.size() ? named[index]->position : in_.number(UINT64_MAX >> (64 - 8 * of.bytes));
+    const auto bits = index < named.size() ? named[index]->position : in_.number();
     std::memcpy(value, &bits, of.bytes);
-    if (const auto* const taken = index == named.size() ? enumerator_of(of, value) : nullptr)
-      throw unreadable("the stored number " + std::to_string(bits) +
-                       " had no name, but is now the enumerator " + quote(taken->name));
+    if (index < named.size())
+      return;
+    const auto refuse = [&](const std::string& cause) {
+      throw unreadable("the stored number " + std::to_string(static_cast<std::int64_t>(bits)) + cause);
+    };
+    if (number_of(of, value) != bits)
+      refuse(" does not fit into its enum");
+    if (const auto* const taken = enumerator_of(of, value))
+      refuse(" had no name, but is now the enumerator " + quote(taken->name));
   }
 
-  std::size_t read_choice(const arranged_type& of) {
+  void read_choice(const arranged_type& of, char* value) {
     const auto& stored = of.layouts[layout_].stored;
     const auto index = in_.number();
     if (index >= stored.size())
       byte_reader::fail("it has an unknown alternative");
-    return static_cast<std::size_t>(stored[index] - of.parts.data());
+    const nesting level(depth_);
+    build(of, value, static_cast<std::size_t>(stored[index] - of.parts.data()));
+  }
+
+  void read_container(const arranged_type& of, char* value) {
+    const nesting level(depth_);
+    const auto count = in_.number();
+    const auto after_item = after_item_;
+    const auto rest_of_item = in_.rest().size() - std::min(after_item, in_.rest().size());
+    set_aside_ += rest_of_item;
+    set_aside_for(of, count);
+    build(of, value, count);
+    set_aside_ -= rest_of_item;
+    after_item_ = after_item;
   }
 
   /// Refuses a count that the input cannot fill, besides the items that the outer containers still lack.
-  std::size_t read_count(const arranged_type& of) {
-    const auto count = in_.number();
+  void set_aside_for(const arranged_type& of, std::size_t count) {
     std::size_t item_bytes = 0;
     for (const auto& item : of.parts)
       item_bytes += item.of->layouts[layout_].min_bytes;
@@ -203,14 +223,13 @@ class decoder {
     if (count > available || count * item_bytes > available)
       byte_reader::fail("it has fewer items than it says");
     set_aside_ += count * item_bytes;
-    return count;
   }
 
   void build(const arranged_type& of, char* value, std::size_t size) {
-    const nesting level(depth_);
     parts_reader visitor(*this, of);
     if (!of.source->build(value, size, visitor))
-      throw unreadable("a key occurs twice");
+      throw unreadable(of.what == kind::list ? "a list has more items than its type can hold"
+                                             : "a key occurs twice");
   }
 
   void read_converted(const arranged_type& of, char* value) {
@@ -222,13 +241,16 @@ class decoder {
       throw;
     } catch (const std::exception& error) {
       throw unreadable("stored_as has refused a value: " + printable(error.what(), 200));
+    } catch (...) {
+      throw unreadable("stored_as has refused a value");
     }
   }
 
   std::size_t layout_;
   byte_reader in_;
   std::size_t depth_ = 0;
-  std::size_t set_aside_ = 0; ///< the least input for the items that have been counted, but not read
+  std::size_t set_aside_ = 0;         ///< the least input for the items that have been counted, but not read
+  std::size_t after_item_ = SIZE_MAX; ///< the most input that can remain after the current item
   const arranged_part* field_ = nullptr; ///< the innermost one that is being read
 };
 

@@ -46,9 +46,15 @@ struct access {
     auto& items = *static_cast<T*>(value);
     items.clear();
     if constexpr (Kind == kind::list) {
+      if constexpr (requires { items.max_size(); })
+        if (count > items.max_size())
+          return false;
       items.resize(count);
       fill(items, visitor);
       return true;
+    } else if constexpr (has_unique_keys<T> && std::random_access_iterator<typename T::iterator>) {
+      fill_flat(items, count, visitor);
+      return items.size() == count;
     } else {
       for (std::size_t inserted = 0; inserted < count; ++inserted) {
         typename T::key_type key{};
@@ -66,6 +72,18 @@ struct access {
   }
 
  private:
+  /// The keys may come in any order, and a flat container would move its items for each.
+  static void fill_flat(T& items, std::size_t count, part_visitor& visitor) {
+    const auto all = std::make_unique<typename T::value_type[]>(count);
+    for (std::size_t i = 0; i < count; ++i)
+      if constexpr (is_map) {
+        visitor.visit(0, std::addressof(all[i].first), 1);
+        visitor.visit(1, std::addressof(all[i].second), 1);
+      } else {
+        visitor.visit(0, std::addressof(all[i]), 1);
+      }
+    items.insert(std::move_iterator(all.get()), std::move_iterator(all.get() + count));
+  }
   static void fill(T& items, part_visitor& visitor) {
     if constexpr (std::is_reference_v<typename T::reference>) {
       for_each(std::addressof(items), visitor);
@@ -155,6 +173,7 @@ void describe(type_builder& builder);
 template <class T>
 void describe_members(type_builder& builder) {
   if constexpr (std::is_enum_v<T>) {
+    builder.result().is_signed = kind_of<std::underlying_type_t<T>>::what == kind::signed_integer;
     builder.result().name = list_members<T>([&](std::string_view name, T enumerator) {
       builder.add_part(nullptr, id_of(enumerator).position, name, id_of(enumerator));
     });

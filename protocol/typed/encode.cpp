@@ -27,7 +27,8 @@ std::uint64_t bits_of(const void* value, std::size_t bytes) {
 
 class encoder {
  public:
-  encoder(std::size_t layout, byte_writer& out) : layout_(layout), out_(&out) {}
+  encoder(std::size_t layout, byte_writer& out, std::size_t depth = 0)
+      : layout_(layout), out_(&out), depth_(depth) {}
 
   /// Writes `count` adjacent objects.
   [[gnu::always_inline]] void write(const arranged_type& of, const char* first, std::size_t count = 1) {
@@ -47,6 +48,17 @@ class encoder {
     }
     encoder* owner;
     const arranged_part* parts;
+  };
+  /// Notes where each item of a set or a map begins.
+  struct items_writer final : part_visitor {
+    items_writer(encoder& parent, const arranged_type& whole) : items(parent, whole) {}
+    void visit(std::size_t part, void* first, std::size_t count) override {
+      if (part == 0)
+        starts.push_back(items.owner->out_->written());
+      items.visit(part, first, count);
+    }
+    parts_writer items;
+    std::vector<std::size_t> starts;
   };
   /// A choice of nothing has no bytes after its index.
   struct choice_writer final : part_visitor {
@@ -143,17 +155,47 @@ class encoder {
       write(*of.parts[0].of, value, of.source->number);
     } else if (of.what == kind::array || of.what == kind::nothing) {
       out_->byte(0);
+    } else if (of.what == kind::converted) {
+      write_parts(of, value);
     } else if (is_choice(of.what)) {
-      if (of.source->size(value) >= of.parts.size())
-        throw std::invalid_argument("a variant has lost its value in an exception");
-      choice_writer visitor(*this, of);
-      of.source->for_each(value, visitor);
+      write_choice(of, value);
     } else {
-      if (of.what != kind::converted)
-        out_->number(of.source->size(value));
-      parts_writer visitor(*this, of);
-      of.source->for_each(value, visitor);
+      const nesting level(depth_);
+      const auto count = of.source->size(value);
+      out_->number(count);
+      if (count > 1 && of.layouts[layout_].sorts_items)
+        write_sorted(of, value);
+      else
+        write_parts(of, value);
     }
+  }
+
+  void write_parts(const arranged_type& of, const char* value) {
+    parts_writer visitor(*this, of);
+    of.source->for_each(value, visitor);
+  }
+
+  void write_choice(const arranged_type& of, const char* value) {
+    if (of.source->size(value) >= of.parts.size())
+      throw unreadable("a variant has lost its value in an exception");
+    const nesting level(depth_);
+    choice_writer visitor(*this, of);
+    of.source->for_each(value, visitor);
+  }
+
+  [[gnu::noinline]] void write_sorted(const arranged_type& of, const char* value) {
+    byte_writer unsorted;
+    encoder inner(layout_, unsorted, depth_);
+    items_writer visitor(inner, of);
+    of.source->for_each(value, visitor);
+    visitor.starts.push_back(unsorted.written());
+    const auto bytes = std::move(unsorted).finish();
+    std::vector<std::string_view> items(visitor.starts.size() - 1);
+    for (std::size_t i = 0; i < items.size(); ++i)
+      items[i] = {bytes.data() + visitor.starts[i], bytes.data() + visitor.starts[i + 1]};
+    std::ranges::sort(items);
+    for (const auto item : items)
+      out_->raw(item);
   }
 
   void write_enumerator(const arranged_type& of, const char* value) {
@@ -162,15 +204,21 @@ class encoder {
       out_->number(chosen.stored_index[static_cast<std::size_t>(named - of.parts.data())]);
     } else {
       out_->number(chosen.stored.size());
-      out_->number(bits_of(value, of.bytes));
+      out_->number(number_of(of, value));
     }
   }
 
   std::size_t layout_;
   byte_writer* out_;
+  std::size_t depth_;
 };
 
 } // namespace
+
+std::uint64_t number_of(const arranged_type& of, const void* value) {
+  const auto sign = of.source->is_signed ? std::uint64_t{1} << (8 * of.bytes - 1) : 0;
+  return (bits_of(value, of.bytes) ^ sign) - sign;
+}
 
 const arranged_part* enumerator_of(const arranged_type& of, const void* value) {
   const auto bits = bits_of(value, of.bytes);

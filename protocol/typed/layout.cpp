@@ -4,6 +4,7 @@
 #include "protocol/typed/schema.hpp"
 
 #include <algorithm>
+#include <set>
 #include <stdexcept>
 
 namespace troupe::typed {
@@ -58,35 +59,38 @@ std::size_t min_bytes_of(const arranged_type& of, std::size_t layout) {
   return std::max<std::size_t>(of.what == kind::array ? sum * of.source->number : sum, 1);
 }
 
+bool has_order_of_source(const arranged_type& key, std::size_t layout) {
+  return std::ranges::any_of(types_within(key, layout), [&](const arranged_type* within) {
+    return has_names(within->what) && within->layouts[layout].stored.size() > 1;
+  });
+}
+
+/// Skips the types that are stored as another.
+const arranged_type& stored_type(const arranged_type& of) {
+  return of.what == kind::converted ? stored_type(*of.parts[0].of) : of;
+}
+
 class schema_writer {
  public:
-  explicit schema_writer(std::size_t layout) : layout_(layout) {}
+  schema_writer(const arranged_type& root, std::size_t layout) : layout_(layout) { find_equal_types(root); }
 
-  void write(const arranged_type& of) {
-    if (of.what == kind::converted)
-      return write(*of.parts[0].of);
-    const auto [known, is_new] = numbers_.try_emplace(&of, count_);
+  void write(const arranged_type& described, byte_writer& out) {
+    const auto& of = stored_type(described);
+    const auto [known, is_new] = numbers_.try_emplace(classes_[&of], count_);
     if (!is_new) {
       out.byte(type_reference);
       out.number(known->second);
       return;
     }
     ++count_;
-    write_head(of);
-    for (const auto* member : of.layouts[layout_].stored) {
-      if (has_names(of.what))
-        out.text(member->name);
-      if (member->of)
-        write(*member->of);
-    }
-    if (!has_names(of.what)) // so that it does not matter whether two lists are of one C++ type
-      numbers_.erase(&of);
+    write_one(of, out, [&](const arranged_type& inner) { write(inner, out); });
+    if (!has_names(of.what))
+      numbers_.erase(known);
   }
 
-  byte_writer out;
-
  private:
-  void write_head(const arranged_type& of) {
+  void write_one(const arranged_type& of, byte_writer& out, auto write_inner) const {
+    const auto& stored = of.layouts[layout_].stored;
     out.byte(static_cast<char>(of.what));
     if (has_width(of.what))
       out.number(of.bytes);
@@ -95,14 +99,66 @@ class schema_writer {
     if (of.what == kind::duration)
       out.number(of.source->divisor);
     if (has_part_count(of.what))
-      out.number(of.layouts[layout_].stored.size());
+      out.number(stored.size());
+    for (const auto* member : stored) {
+      if (has_names(of.what))
+        out.text(member->name);
+      if (member->of)
+        write_inner(*member->of);
+    }
+  }
+
+  /// Begins with one class for all types, and divides the classes until the members of each look the same.
+  /// This is Moore's algorithm, which also works for the types that contain themselves.
+  void find_equal_types(const arranged_type& root) {
+    const auto all = types_within(root, layout_);
+    for (std::size_t class_count = 0;;) {
+      std::map<std::string, std::size_t> looks;
+      std::map<const arranged_type*, std::size_t> divided;
+      for (const auto* of : all) {
+        byte_writer look;
+        write_one(stored_type(*of), look, [&](const arranged_type& inner) { look.number(classes_[&inner]); });
+        divided[of] = looks.try_emplace(std::move(look).finish(), looks.size()).first->second;
+      }
+      classes_ = std::move(divided);
+      if (std::exchange(class_count, looks.size()) == looks.size())
+        return;
+    }
   }
 
   std::size_t layout_, count_ = 0;
-  std::map<const arranged_type*, std::size_t> numbers_;
+  std::map<const arranged_type*, std::size_t> classes_; ///< the same number for equal types
+  std::map<std::size_t, std::size_t> numbers_;          ///< of the classes that a reference can name
 };
 
+void sort_enumerators(arranged_type& of) {
+  std::ranges::sort(of.parts, {}, &arranged_part::position);
+  // An alias such as `last` may later stand for another value, which would alter all that is stored as it.
+  if (const auto twice = std::ranges::adjacent_find(of.parts, {}, &arranged_part::position);
+      twice != of.parts.end())
+    throw std::invalid_argument("the enumerators " + quote(twice[0].name) + " and " + quote(twice[1].name) +
+                                " have the same number. List only one of them in a TROUPE_ENUM");
+}
+
 } // namespace
+
+std::vector<const arranged_type*> types_within(const arranged_type& of, std::size_t layout) {
+  std::vector all{&of};
+  std::set seen{&of};
+  for (std::size_t next = 0; next < all.size(); ++next)
+    for (const auto* member : all[next]->layouts[layout].stored)
+      if (member->of && seen.insert(member->of).second)
+        all.push_back(member->of);
+  return all;
+}
+
+std::string schema_of(const arranged_type& of, std::size_t layout) {
+  byte_writer out;
+  schema_writer(of, layout).write(of, out);
+  if (out.written() > max_schema_bytes)
+    throw std::invalid_argument("the names in " + quote(label(*of.source)) + " take more than 256 KiB");
+  return std::move(out).finish();
+}
 
 layouts::layouts(const type& root, bool is_command) {
   std::map<const type*, arranged_type*> known;
@@ -114,9 +170,27 @@ layouts::layouts(const type& root, bool is_command) {
   for (auto& each : types_)
     for (const auto version : versions_)
       each.layouts.push_back(select_parts(each, version));
-  for (auto& each : types_)
-    for (std::size_t layout = 0; layout < versions_.size(); ++layout)
+  for (std::size_t layout = 0; layout < versions_.size(); ++layout) {
+    check_keys(layout);
+    for (auto& each : types_) {
       each.layouts[layout].min_bytes = min_bytes_of(each, layout);
+      each.layouts[layout].sorts_items = (each.what == kind::set || each.what == kind::map) &&
+                                         has_order_of_source(*each.parts[0].of, layout);
+    }
+  }
+}
+
+/// Keys that differ only in a removed field would be stored as the same key.
+void layouts::check_keys(std::size_t layout) const {
+  for (const auto* owner : types_within(root(), layout))
+    if (has_keys(owner->what))
+      for (const auto* key : types_within(*owner->parts[0].of, layout))
+        for (const auto* field : key->layouts[layout].omitted)
+          if (field->until <= versions_[layout])
+            throw std::invalid_argument("the field " + quote(field->name) + " of " +
+                                        quote(key->source->name) +
+                                        " cannot be removed, because it is part of a key. Add a container "
+                                        "with another key, and remove this one");
 }
 
 arranged_type& layouts::arrange(const type& source, std::map<const type*, arranged_type*>& known,
@@ -139,9 +213,9 @@ arranged_type& layouts::arrange(const type& source, std::map<const type*, arrang
     versions_.insert(versions_.end(), {result.parts.back().since, result.parts.back().until});
   }
   if (source.what == kind::enumeration)
-    std::ranges::sort(result.parts, {}, [](const arranged_part& member) {
-      return std::tie(member.position, member.since, member.name);
-    });
+    sort_enumerators(result);
+  if (source.what == kind::converted && source.parts[0].of->what == kind::nothing)
+    throw std::invalid_argument("a stored_as saves nothing. Let it return an empty struct");
   return result;
 }
 
@@ -162,15 +236,6 @@ std::size_t layouts::index_for(std::uint32_t version) const {
   return static_cast<std::size_t>(std::ranges::upper_bound(versions_, std::max(version, 1U)) -
                                   versions_.begin()) -
          1;
-}
-
-std::string layouts::schema_of(std::size_t layout) const {
-  schema_writer writer(layout);
-  writer.write(root());
-  auto bytes = std::move(writer.out).finish();
-  if (bytes.size() > max_schema_bytes)
-    throw std::invalid_argument("the names in " + quote(label(*root().source)) + " take more than 256 KiB");
-  return bytes;
 }
 
 } // namespace troupe::typed

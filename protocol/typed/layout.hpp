@@ -44,6 +44,9 @@ struct arranged_type {
     /// For each of `parts`, its index in `stored`.
     std::vector<std::size_t> stored_index;
     std::size_t min_bytes = 0; ///< that a value takes; at least 1
+    /// Whether the items of this set or map are sorted by their bytes. That is so if a reordering in the
+    /// source could change the order of its keys.
+    bool sorts_items = false;
   };
 
   kind what = kind::nothing;
@@ -55,28 +58,36 @@ struct arranged_type {
   std::uint32_t last_change = 1; ///< the highest version that changes anything in it, at any depth
 };
 
+/// Returns a type, and all that a layout stores within it.
+std::vector<const arranged_type*> types_within(const arranged_type& of, std::size_t layout);
+
+/// Returns the encoded schema of a type. Its bytes depend only on what the layout stores, and not on which
+/// parts have the same C++ type.
+/// @throws std::invalid_argument if it is too large
+std::string schema_of(const arranged_type& of, std::size_t layout);
+
 /// A type with its *layouts*: one for version 1, and one for each version that changes it.
 class layouts {
  public:
   /// @param is_command  a command keeps the fields that are removed, because its sender cannot know the
   /// version
-  /// @throws std::invalid_argument if a name repeats
+  /// @throws std::invalid_argument if a name repeats, or the values of the type could not be read back
   layouts(const type& root, bool is_command);
   layouts(const layouts&) = delete;
   layouts& operator=(const layouts&) = delete;
 
   const arranged_type& root() const { return types_.front(); }
   std::deque<arranged_type>& types() { return types_; }
+  const std::deque<arranged_type>& types() const { return types_; }
   /// The first version of each layout, in ascending order.
   const std::vector<std::uint32_t>& versions() const { return versions_; }
   /// Returns the index of the layout that a version uses.
   std::size_t index_for(std::uint32_t version) const;
-  /// Returns the encoded schema of a layout.
-  std::string schema_of(std::size_t layout) const;
 
  private:
   arranged_type& arrange(const type& source, std::map<const type*, arranged_type*>& known, bool is_command);
   void find_last_changes();
+  void check_keys(std::size_t layout) const;
 
   std::deque<arranged_type> types_;
   std::vector<std::uint32_t> versions_{1};

@@ -11,13 +11,19 @@ namespace troupe::typed {
 
 handler::handler(const handler_type& described)
     : handler_type(described), commands_(std::make_unique<codec>(*command, std::string(name()), true)),
-      replies_(std::make_unique<codec>(*reply, "the reply to " + std::string(name()))) {}
+      replies_(std::make_unique<codec>(*reply, "the reply to " + std::string(name()))) {
+  commands_->load_absent_values();
+  replies_->load_absent_values();
+  replies_->check_layouts_differ();
+}
 handler::~handler() = default;
 handler::handler(handler&&) noexcept = default;
 
-command handler::encode(const void* value) const {
+command handler::encode(const void* value) const try {
   const auto version = commands_->version_for(value, command->since, new_fields::kept);
   return wrap(commands_->encode(value, version), version);
+} catch (const unreadable&) {
+  return {name(), unwritable};
 }
 
 command handler::wrap(std::string_view document, std::uint32_t version) const {
@@ -52,11 +58,16 @@ std::uint32_t handler::check(const troupe::command& cmd) const {
 
 std::string show(const type& described, const void* value) {
   const codec latest(described, "");
-  return print(latest.encode(value, latest.last_version()), SIZE_MAX).value_or("(nested too deeply)");
+  try {
+    return print(latest.encode(value, latest.last_version()), SIZE_MAX).value_or("(nested too deeply)");
+  } catch (const unreadable& error) {
+    return std::string("(") + error.what() + ')';
+  }
 }
 
 program::program(const type& state, const std::vector<handler_type>& handlers)
     : state_(std::make_unique<codec>(state, std::string(state.name))), version_(state_->last_version()) {
+  state_->load_absent_values();
   for (const auto& described : handlers) {
     if (find({described.command->name}))
       throw std::invalid_argument("two commands have the name " + quote(described.command->name));

@@ -12,6 +12,8 @@ namespace troupe::typed {
 namespace {
 
 constexpr std::size_t max_path_bytes = 200;
+/// A damaged schema can have millions.
+constexpr std::size_t max_differences = 100;
 
 /// Returns how many parts each type of a kind has, unless `has_part_count`.
 std::size_t implied_parts(kind what) {
@@ -106,11 +108,12 @@ class comparison {
   }
 
   std::vector<std::string> found;
+  std::set<const part*> shared;
 
  private:
   static std::string shown(const std::string& path) { return quote(path, max_path_bytes); }
   void add(std::string difference) {
-    if (found.size() < 100) // a damaged schema can have millions
+    if (found.size() < max_differences)
       found.push_back(std::move(difference));
   }
 
@@ -125,7 +128,9 @@ class comparison {
                                                             : "enumerator ";
     const auto path_of = [&](const part& member) { return path + '.' + std::string(member.name); };
     for (const auto& member : stored.parts)
-      if (!find(current, member.name))
+      if (find(current, member.name))
+        shared.insert(&member);
+      else if (found.size() < max_differences)
         add("the stored " + noun + shown(path_of(member)) + " is unknown to this program");
     for (const auto& member : current.parts)
       if (const auto* const old = find(stored, member.name); !old)
@@ -191,6 +196,12 @@ std::vector<std::string> differences(const schema& stored, const schema& current
   comparison both;
   both.compare(stored.root(), current.root(), std::string(name));
   return std::move(both.found);
+}
+
+std::size_t shared_names(const schema& stored, const schema& current) {
+  comparison both;
+  both.compare(stored.root(), current.root(), "");
+  return both.shared.size();
 }
 
 } // namespace troupe::typed

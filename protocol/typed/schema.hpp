@@ -27,9 +27,8 @@ constexpr bool has_width(kind what) {
   return what == kind::signed_integer || what == kind::unsigned_integer || what == kind::floating;
 }
 constexpr bool is_map(kind what) { return what == kind::map || what == kind::multimap; }
-constexpr bool is_container(kind what) {
-  return what == kind::list || what == kind::set || what == kind::multiset || is_map(what);
-}
+constexpr bool has_keys(kind what) { return what == kind::set || what == kind::multiset || is_map(what); }
+constexpr bool is_container(kind what) { return what == kind::list || has_keys(what); }
 /// Whether a value holds one of the parts.
 constexpr bool is_choice(kind what) {
   return what == kind::optional || what == kind::expected || what == kind::variant;
@@ -65,5 +64,7 @@ std::string label(const type& described);
 /// Returns a sentence for each difference, which names the field by its path.
 /// @param name  begins each path
 std::vector<std::string> differences(const schema& stored, const schema& current, std::string_view name);
+/// Returns how many of the stored names the current schema has in the same place.
+std::size_t shared_names(const schema& stored, const schema& current);
 
 } // namespace troupe::typed

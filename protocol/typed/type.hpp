@@ -68,6 +68,7 @@ struct type {
   std::uint64_t number = 0;  ///< an array's size, or the numerator of a duration's unit in seconds
   std::uint64_t divisor = 0; ///< the denominator of that unit
   std::vector<part> parts{};
+  bool is_signed = false; ///< whether an enumeration can be negative
 
   // Containers, optional, expected, variant and converted types have these three functions.
 
@@ -75,7 +76,8 @@ struct type {
   std::size_t (*size)(const void* value) = nullptr;
   /// Visits what the value holds.
   void (*for_each)(const void* value, part_visitor& visitor) = nullptr;
-  /// Replaces the value by one of this `size`, whose parts the visitor fills. Returns false if a key repeats.
+  /// Replaces the value by one of this `size`, whose parts the visitor fills. Returns false if a key repeats,
+  /// or a list cannot hold so many items.
   bool (*build)(void* value, std::size_t size, part_visitor& visitor) = nullptr;
 };
 

@@ -7,6 +7,7 @@
 namespace troupe::typed {
 
 /// Precondition: `newest_part` finds nothing that the layout lacks.
+/// @throws unreadable if the value is nested too deeply, or has a variant without a value
 void encode_value(const arranged_type& of, std::size_t layout, const void* value, byte_writer& out);
 
 /// Replaces the value. The fields that the layout omits get their absent values.
@@ -20,13 +21,16 @@ enum class new_fields {
 };
 
 /// Returns the newest enumerator, alternative or kept field in a value, if that is newer than `version`.
+/// @throws unreadable, as `encode_value` does
 const arranged_part* newest_part(const arranged_type& of, const void* value, std::uint32_t version,
                                  new_fields policy);
 
-/// Gives their absent values to the fields for which `when` lies within `first` and `last`.
-/// @param when  `since` or `until`
-void reset_fields(const arranged_type& of, void* value, std::uint32_t arranged_part::*when,
-                  std::uint32_t first, std::uint32_t last);
+/// Gives their absent values to the fields that a version does not store, as saving and loading would.
+/// @param first_change  the types that no version from this one on has changed are left alone
+void reset_fields(const layouts& all, void* value, std::uint32_t version, std::uint32_t first_change);
+
+/// Returns the number of an enum, extended to 64 bits.
+std::uint64_t number_of(const arranged_type& of, const void* value);
 
 /// Returns the enumerator that a value is, or null.
 const arranged_part* enumerator_of(const arranged_type& of, const void* value);
