@@ -66,7 +66,7 @@ class [[nodiscard]] typed_request {
   template <class Callback>
   auto handlers(Callback on_result) {
     const auto shared = std::make_shared<Callback>(std::move(on_result)); // CAF 0.17 copies its handlers
-    constexpr auto if_lost = typed::has_apply<State, Command> ? outcome::unknown : outcome::no_effect;
+    static constexpr auto if_lost = typed::has_apply<State, Command> ? outcome::unknown : outcome::no_effect;
     return std::tuple([shared, sent = sent_](
                           const reply& received) { (*shared)(decode_reply<State, Command>(sent, received)); },
                       [shared](caf::error& error) {
