@@ -3,6 +3,7 @@ troupe_library(troupe_protocol INSTALL
   SOURCES
     base64.cpp
     command.cpp
+    command_text.cpp
     library_layout.cpp
     validation.cpp
     stable_hasher.cpp

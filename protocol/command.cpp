@@ -1,10 +1,5 @@
 #include "protocol/command.hpp"
 
-#include "protocol/quote.hpp"
-#include "protocol/typed/print.hpp"
-
-#include <algorithm>
-
 #include <stdexcept>
 
 namespace troupe {
@@ -12,23 +7,6 @@ namespace troupe {
 void command::throw_missing_argument(std::size_t index) const {
   throw std::out_of_range("a command of size " + std::to_string(size_) + " has no argument " +
                           std::to_string(index));
-}
-
-std::string to_string(const command& cmd) {
-  if (auto named = typed::print(cmd))
-    return std::move(*named);
-  const auto is_plain = [](char ch) { return ch > ' ' && ch <= '~' && ch != '"' && ch != '\\'; };
-  std::string line;
-  for (std::size_t n = 0; n < cmd.size(); ++n) {
-    const auto arg = cmd[n];
-    if (n > 0)
-      line += ' ';
-    if (!arg.empty() && std::all_of(arg.begin(), arg.end(), is_plain))
-      line += arg;
-    else
-      line += '"' + escape(arg) + '"';
-  }
-  return line;
 }
 
 } // namespace troupe

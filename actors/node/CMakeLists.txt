@@ -1,7 +1,7 @@
 # A node without its threads and sockets, which the in-process cluster runs too.
 troupe_library(troupe_node_runtime INSTALL PRECOMPILE caf
   SOURCES applier.cpp network.cpp node_actors.cpp node_runtime.cpp router.cpp submission.cpp supervisor.cpp
-          typed_result.cpp
+          format.cpp typed_result.cpp
           applier/backup.cpp applier/execution_reporter.cpp applier/node_members.cpp applier/node_sessions.cpp
           applier/node_state.cpp applier/parts.cpp applier/replay_check.cpp applier/replies.cpp
           applier/reply_ledger.cpp applier/reply_quorum.cpp applier/work_scheduler.cpp

@@ -2,6 +2,8 @@
 
 #include "actors/trace/decisions.hpp"
 
+#include "protocol/typed/bytes.hpp"
+#include "protocol/typed/print.hpp"
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
@@ -51,13 +53,56 @@ std::string escape_bytes(std::string_view text) {
   return escaped;
 }
 
-/// Copies only the prefix, because the text may be an entire snapshot.
-std::string truncate_text(std::string_view text) {
-  const auto prefix = text.substr(0, utf8_boundary(text, max_text_bytes));
-  return fmt::format("{}...({} bytes, {:x})", prefix, text.size(), sampled_hash(text));
+/// Keeps long texts distinguishable that begin alike.
+std::string size_and_hash(std::string_view text) {
+  return fmt::format("{} bytes, {:x}", text.size(), sampled_hash(text));
 }
 
+/// Copies only the prefix, because the text may be an entire snapshot.
+std::string truncate_text(std::string_view text) {
+  return fmt::format("{}...({})", text.substr(0, utf8_boundary(text, max_text_bytes)), size_and_hash(text));
+}
+
+/// No string has this prefix, because a truncated one is never empty.
+constexpr std::size_t printed_prefix = 1;
+
 } // namespace
+
+/// A typed value. Its fields are one string, because as JSON members, such names as `term` and `type` would
+/// be taken for those of a message.
+struct traced_document {
+  std::string line;
+  std::vector<std::string> keys;
+  std::string abridged; ///< the `size_and_hash`, if the line lacks a part of the value
+
+  /// Returns nullopt for bytes that are no typed value.
+  static std::optional<traced_document> of(std::string_view bytes);
+
+  void write(json_writer& writer, bool with_keys) const {
+    writer.start_object();
+    writer.member("typed", line);
+    if (with_keys) {
+      writer.key("keys");
+      writer.start_array();
+      for (const auto& key : keys)
+        write_text(writer, key);
+      writer.end_array();
+    }
+    if (!abridged.empty())
+      writer.member("abridged", abridged);
+    writer.end_object();
+  }
+};
+
+std::optional<traced_document> traced_document::of(std::string_view bytes) {
+  if (!bytes.starts_with(typed::document_mark))
+    return std::nullopt;
+  auto printed = typed::print_with_values(bytes, max_text_bytes);
+  if (!printed)
+    return std::nullopt;
+  return traced_document{std::move(printed->line), std::move(printed->values),
+                         printed->is_abridged ? size_and_hash(bytes) : ""};
+}
 
 void packer::custom(const raft::entry_data& data) {
   const auto printer_offset = size_;
@@ -105,27 +150,84 @@ void write_real(json_writer& writer, double value) {
   std::isfinite(value) ? writer.real(value) : writer.string(fmt::to_string(value));
 }
 
-// Strings are prefixed with 2 * size, plus 1 if they are already truncated.
+// Strings are prefixed with 2 * size, plus 1 if they are already truncated. The prefix `printed_prefix`
+// announces a `traced_document` instead.
 
 void packer::append_text(std::string_view text) {
-  if (text.size() <= max_text_bytes) {
-    count(text.size() * 2);
-    return append(text);
+  const auto add = [this](std::string_view bytes, std::size_t prefix) {
+    count(prefix);
+    append(bytes);
+  };
+  if (text.size() <= max_text_bytes ||
+      (text.size() <= max_copied_document_bytes && text.starts_with(typed::document_mark)))
+    return add(text, text.size() * 2);
+  if (const auto document = traced_document::of(text)) {
+    count(printed_prefix);
+    add(document->line, document->line.size());
+    add(document->abridged, document->abridged.size());
+    count(document->keys.size());
+    for (const auto& key : document->keys)
+      add(key, key.size());
+    return;
   }
   const auto truncated = truncate_text(text);
-  count(truncated.size() * 2 + 1);
-  append(truncated);
+  add(truncated, truncated.size() * 2 + 1);
 }
 
 void packer::grow(std::size_t bytes) { bytes_.resize(2 * (size_ + bytes)); }
 
+struct unpacker::packed_text {
+  std::string_view bytes;
+  bool is_truncated = false;
+  std::optional<traced_document> document{}; ///< if it is set, `bytes` may be empty
+
+  void find_document() {
+    if (!document && !is_truncated)
+      document = traced_document::of(bytes);
+  }
+  void write(json_writer& writer, bool with_keys = false) const {
+    if (document)
+      document->write(writer, with_keys);
+    else if (is_truncated)
+      writer.string(escape_bytes(bytes));
+    else
+      write_text(writer, bytes);
+  }
+};
+
+unpacker::packed_text unpacker::next_text() {
+  if (const auto prefix = count(); prefix != printed_prefix)
+    return {take(prefix / 2), prefix % 2 == 1};
+  traced_document document;
+  document.line = take(count());
+  document.abridged = take(count());
+  document.keys.resize(count());
+  for (auto& key : document.keys)
+    key = take(count());
+  return {{}, false, std::move(document)};
+}
+
 void unpacker::print_text(json_writer& writer) {
+  auto text = next_text();
+  text.find_document();
+  text.write(writer);
+}
+
+void unpacker::print_command(json_writer& writer) {
   const auto size = count();
-  const auto text = take(size / 2);
-  if (size % 2 == 0)
-    write_text(writer, text);
-  else
-    writer.string(escape_bytes(text));
+  bool is_typed = false;
+  writer.start_array();
+  for (std::size_t position = 0; position < size; ++position) {
+    auto argument = next_text();
+    if (is_typed) // the absent values, which are constants of the program
+      continue;
+    if (position == 1 && size <= 3) {
+      argument.find_document();
+      is_typed = argument.document.has_value();
+    }
+    argument.write(writer, is_typed);
+  }
+  writer.end_array();
 }
 
 void pack_decisions(packer& out, const std::vector<raft::decision>& decisions) {

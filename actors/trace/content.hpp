@@ -24,6 +24,9 @@ namespace troupe::trace {
 
 /// Longer strings are truncated to this size, rounded down to a character boundary.
 inline constexpr std::size_t max_text_bytes = 512;
+/// A typed value up to this size is copied, and printed later. A longer one is printed at once, because a
+/// prefix would lack its last fields.
+inline constexpr std::size_t max_copied_document_bytes = 2'048;
 /// The hash of a truncated string covers at most this many bytes, sampled evenly.
 inline constexpr std::size_t max_hashed_bytes = 1 << 20;
 
@@ -129,10 +132,15 @@ class unpacker {
     return true;
   }
   std::size_t count() { return raw<std::uint32_t>(); }
+  /// Prints a string, or an object if the string is a typed reply.
   void print_text(json_writer& writer);
+  /// Prints an array of strings. A typed command has its name and an object.
+  void print_command(json_writer& writer);
   std::string_view rest() const { return rest_; }
 
  private:
+  struct packed_text;
+  packed_text next_text();
   std::string_view take(std::size_t bytes) {
     const auto taken = rest_.substr(0, bytes);
     rest_.remove_prefix(bytes);
@@ -238,7 +246,10 @@ struct printer<std::vector<T>> {
   static bool skip_absent(unpacker&) { return false; }
 };
 template <>
-struct printer<command> : printer<std::vector<std::string>> {};
+struct printer<command> {
+  static void print(unpacker& in, json_writer& writer) { in.print_command(writer); }
+  static bool skip_absent(unpacker&) { return false; }
+};
 
 /// Prints what the `entry_packer` has packed, or else the member `bytes`.
 template <>

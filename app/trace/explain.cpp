@@ -229,6 +229,8 @@ void print_reply_paths(const trace::timeline& timeline, const trace::request& as
 }
 
 std::string format_command(const trace::request& asked) {
+  if (asked.is_typed) // the trace has abridged it
+    return asked.command[0] + asked.command[1];
   return printable(fmt::to_string(fmt::join(asked.command, " ")), max_description_bytes);
 }
 
@@ -319,6 +321,8 @@ bool explain_request(const trace::timeline& timeline, const trace::delay_finder&
     print_last_seen(timeline, related, asked);
   if (asked && !asked->command.empty())
     app::print("its command: {}\n", format_command(*asked));
+  if (has_succeeded && asked->is_typed && !asked->decisive().text.empty())
+    app::print("its reply: {}\n", asked->decisive().text);
   print_leadership_changes(timeline, related);
   if (has_succeeded && timeline.has_actors() && !options.is_verbose) {
     app::print("--verbose lists its {} events\n", related.size());

@@ -41,11 +41,13 @@ bool only_extends_lease(const trace::trace_record& record) {
          !change.ends_with(":0}");
 }
 
-/// Checks every argument after the command name, because key positions vary by command.
+/// Checks every argument after the command name, or every value of a typed command, because key positions
+/// vary by command.
 bool has_any_arg(const trace::value& command, const std::vector<std::string>& wanted) {
-  return command.items.size() > 1 &&
-         std::any_of(command.items.begin() + 1, command.items.end(),
-                     [&](const auto& item) { return contains(wanted, item.text); });
+  const auto is_wanted = [&](const trace::value& item) { return contains(wanted, item.text); };
+  if (command.is_typed_command())
+    return std::ranges::any_of(command.items[1]["keys"].items, is_wanted);
+  return command.items.size() > 1 && std::any_of(command.items.begin() + 1, command.items.end(), is_wanted);
 }
 
 bool carries_command(const trace::value& node, const std::vector<std::string>& names) {

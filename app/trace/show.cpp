@@ -207,7 +207,8 @@ void add_show(CLI::App& app, exit_status& status) {
       "--type", options->filter.types,
       "Filter by message type, including wrapped messages, by command name, by decision, or by `output`");
   command->add_option("--term", options->filter.terms, "Filter by Raft term")->check(app::uint64_validator());
-  command->add_option("--key", options->filter.keys, "Show only requests for these keys, and their replies");
+  command->add_option("--key", options->filter.keys,
+                      "Show only requests that have this argument or field value, and their replies");
   command->add_option("--client", options->filter.clients, "Filter by client id");
   command->add_option("--mid", options->filter.mids, "Filter by request MID");
   command->add_option("--from", options->filter.from_s, "Start time, in seconds since the start of the run")

@@ -56,6 +56,7 @@ struct latency_stats {
   /// The request that has taken longest.
   std::string slowest_client, slowest_mid, slowest_name;
   std::optional<trace::delay> slowest_cause;
+  std::string slowest_command; ///< empty unless it is typed
   std::size_t failures = 0;
   /// The failed request that has taken longest.
   std::string failed_name;
@@ -205,6 +206,8 @@ latency_stats measure_latencies(const trace::timeline& timeline) {
     latency.slowest_client = slowest->client;
     latency.slowest_mid = slowest->decisive().mid;
     latency.slowest_name = name_of(*slowest, requests);
+    if (slowest->is_typed)
+      latency.slowest_command = slowest->command[0] + slowest->command[1];
     if (const auto delays = finder.explain(*slowest, 1); !delays.empty())
       latency.slowest_cause = delays.front();
   }
@@ -281,6 +284,8 @@ void print_latencies(const latency_stats& latency) {
   const auto& cause = latency.slowest_cause;
   app::print("  the slowest was {}{}\n", latency.slowest_name,
              cause ? fmt::format(", with {} for this: {}", format_duration(cause->ns), cause->text) : "");
+  if (!latency.slowest_command.empty())
+    app::print("  its command: {}\n", latency.slowest_command);
 }
 
 void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
@@ -321,6 +326,8 @@ void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
 void write_slowest(json::json_writer& out, const latency_stats& latency) {
   out.member("client", latency.slowest_client);
   out.member("MID", latency.slowest_mid);
+  if (!latency.slowest_command.empty())
+    out.member("command", latency.slowest_command);
   out.member("ns", latency.total.samples.back());
   if (const auto& cause = latency.slowest_cause) {
     out.member("stage", std::string(cause->stage));

@@ -2,6 +2,7 @@
 
 #include "protocol/quote.hpp"
 #include "protocol/typed/schema.hpp"
+#include "protocol/utf8.hpp"
 
 #include <fmt/format.h>
 
@@ -24,52 +25,76 @@ std::string unit_of(const type& duration) {
   return fmt::format("[{}/{}]s", duration.number, duration.divisor);
 }
 
-/// Walks over a document until it has enough text, or enough values.
+/// Walks over a document until it has enough text.
 class printer {
  public:
-  printer(std::size_t max_bytes, std::size_t max_values) : max_bytes_(max_bytes), max_values_(max_values) {}
+  printer(std::size_t max_bytes, bool keeps_values) : max_bytes_(max_bytes), keeps_values_(keeps_values) {}
 
-  /// Returns false if the bytes are no document.
-  bool run(std::string_view document, bool is_whole) {
+  std::optional<printed_document> run(std::string_view document, bool is_whole) && {
+    if (!document.starts_with(document_mark))
+      return std::nullopt;
     try {
       const auto [described, data] = split_document(document);
       in_ = byte_reader(data);
       if (described.empty())
-        line = "(refused)";
+        add("(refused)");
       else
         print(schema(described).root());
-      in_.expect_end();
-    } catch (const enough&) {
-      line += "...";
+      if (!has_stopped_)
+        in_.expect_end();
     } catch (const unreadable&) {
-      line += "...";
-      return !is_whole && document.starts_with(document_mark);
+      if (is_whole)
+        return std::nullopt;
+      stop();
     }
-    return true;
+    return std::move(out_);
   }
-
-  std::string line;
-  std::vector<std::string> values;
 
  private:
-  struct enough {};
+  /// The end of a container can only be found by reading all its items. This bounds that work.
+  static constexpr std::size_t max_skipped_values = 1'000;
+  static constexpr std::size_t min_string_bytes = 8;
+  static constexpr std::size_t max_prefix_bytes = 64; ///< of a string that is too long
+  static constexpr std::size_t min_container_bytes = 64;
 
-  void add_value(std::string_view value) {
-    if (values.size() < max_values_)
-      values.emplace_back(value);
+  bool is_showing() const { return !is_skipping_ && !has_stopped_; }
+  void add(std::string_view text) {
+    if (is_showing())
+      out_.line += text;
   }
-  void add_word(const std::string& word) {
+  void add_name(std::string_view name) {
+    if (is_showing())
+      out_.line += printable(name);
+  }
+  void add_value(std::string_view value) {
+    if (keeps_values_ && is_showing())
+      out_.values.emplace_back(value);
+  }
+  void add_word(std::string_view word) {
     add_value(word);
-    line += word;
+    add(word);
   }
   void add_bytes(std::string_view bytes) {
-    add_value(bytes);
-    line += quote(bytes, std::max<std::size_t>(max_bytes_ / 2, 8));
+    if (!is_showing())
+      return;
+    const auto max_bytes = std::max(max_bytes_ / 2, min_string_bytes);
+    if (bytes.size() <= max_bytes) {
+      add_value(bytes);
+      return add(quote(bytes, max_bytes));
+    }
+    const auto prefix = bytes.substr(0, utf8_boundary(bytes, std::min(max_bytes, max_prefix_bytes)));
+    add(fmt::format("{}... ({} bytes)", quote(prefix, max_bytes), bytes.size()));
+    out_.is_abridged = true;
+  }
+  void stop() {
+    add("...");
+    out_.is_abridged = has_stopped_ = true;
   }
 
   void print(const type& of) {
-    if (line.size() > max_bytes_ || (max_values_ > 0 && values.size() == max_values_))
-      throw enough{};
+    if (has_stopped_ ||
+        (is_skipping_ ? ++skipped_values_ > max_skipped_values : out_.line.size() > max_bytes_))
+      return stop();
     const nesting level(depth_);
     if (has_width(of.what))
       add_word(number(of));
@@ -105,13 +130,13 @@ class printer {
       add_word(in_.number(1) == 1 ? "true" : "false");
     } else if (of.what == kind::duration) {
       print(*of.parts[0].of);
-      line += unit_of(of);
+      add(unit_of(of));
     } else if (of.what == kind::enumeration) {
       const auto index = in_.number(of.parts.size());
       add_word(index < of.parts.size() ? printable(of.parts[index].name) : std::to_string(in_.number()));
     } else {
       in_.number(0);
-      line += "ok";
+      add("ok");
     }
   }
 
@@ -121,14 +146,14 @@ class printer {
     const auto index = in_.number(of.parts.size() - 1);
     const auto& held = of.parts[index];
     if (held.of->what == kind::nothing) {
-      line += of.what == kind::expected ? (index == 0 ? "ok" : "error") : "none";
+      add(of.what == kind::expected ? (index == 0 ? "ok" : "error") : "none");
     } else if (of.what == kind::expected && index == 1) {
-      line += "error(";
+      add("error(");
       print(*held.of);
-      line += ')';
+      add(")");
     } else {
       if (held.of->what == kind::record)
-        line += printable(held.name);
+        add_name(held.name);
       print(*held.of);
     }
   }
@@ -136,14 +161,18 @@ class printer {
   void print_fields(const type& of) {
     if (of.parts.empty())
       in_.number(0);
-    line += of.what == kind::record ? '{' : '(';
+    add(of.what == kind::record ? "{" : "(");
     for (const auto& field : of.parts) {
-      line += &field == of.parts.data() ? "" : ", ";
-      if (of.what == kind::record)
-        line += printable(field.name) + ": ";
+      add(&field == of.parts.data() ? "" : ", ");
+      if (of.what == kind::record) {
+        add_name(field.name);
+        add(": ");
+      }
       print(*field.of);
+      if (has_stopped_)
+        return;
     }
-    line += of.what == kind::record ? '}' : ')';
+    add(of.what == kind::record ? "}" : ")");
   }
 
   void print_items(const type& of) {
@@ -153,29 +182,45 @@ class printer {
     const auto& item = *of.parts[0].of;
     if (item.what == kind::byte && !is_map(of.what))
       return add_bytes(in_.raw(count));
-    line += is_map(of.what) ? '{' : '[';
-    for (std::uint64_t i = 0; i < count; ++i) {
-      line += i == 0 ? "" : ", ";
+    const std::string_view closing = is_map(of.what) ? "}" : "]";
+    const auto start = out_.line.size();
+    const bool was_skipping = is_skipping_;
+    add(is_map(of.what) ? "{" : "[");
+    for (std::uint64_t i = 0; i < count && !has_stopped_; ++i) {
+      add(i == 0 ? "" : ", ");
+      if (is_showing() && out_.line.size() - start > std::max(max_bytes_ / 2, min_container_bytes)) {
+        add(fmt::format("... ({} items){}", count, closing));
+        out_.is_abridged = is_skipping_ = true;
+      }
       print(item);
       if (is_map(of.what)) {
-        line += ": ";
+        add(": ");
         print(*of.parts[1].of);
       }
     }
-    line += is_map(of.what) ? '}' : ']';
+    add(closing);
+    if (std::exchange(is_skipping_, was_skipping) && !was_skipping && has_stopped_)
+      out_.line += "...";
   }
 
+  printed_document out_;
   byte_reader in_{{}};
-  std::size_t max_bytes_, max_values_, depth_ = 0;
+  std::size_t max_bytes_, depth_ = 0, skipped_values_ = 0;
+  bool keeps_values_;
+  bool is_skipping_ = false; ///< it reads the rest of a long container
+  bool has_stopped_ = false;
 };
 
 } // namespace
 
+std::optional<printed_document> print_with_values(std::string_view document, std::size_t limit,
+                                                  bool is_whole) {
+  return printer(limit, true).run(document, is_whole);
+}
+
 std::optional<std::string> print(std::string_view document, std::size_t limit, bool is_whole) {
-  printer text(limit, 0);
-  if (!document.starts_with(document_mark) || !text.run(document, is_whole))
-    return std::nullopt;
-  return std::move(text.line);
+  auto printed = printer(limit, false).run(document, is_whole);
+  return printed ? std::optional(std::move(printed->line)) : std::nullopt;
 }
 
 std::optional<std::string> print(const command& cmd, std::size_t limit) {
@@ -187,11 +232,25 @@ std::optional<std::string> print(const command& cmd, std::size_t limit) {
   return printable(cmd[0]) + *fields;
 }
 
-std::vector<std::string> values_of(std::string_view document, std::size_t limit, bool is_whole) {
-  printer text(64 << 10, limit);
-  if (limit == 0 || !document.starts_with(document_mark) || !text.run(document, is_whole))
-    return {};
-  return std::move(text.values);
+std::string describe_command(const command& cmd) {
+  const auto named = print(cmd);
+  return named ? *named : printable(to_string(cmd));
+}
+
+std::string describe_reply(std::string_view reply) {
+  const auto named = print(reply);
+  return named ? *named : quote(reply);
+}
+
+std::string describe_hidden_difference(std::string_view first, std::string_view second) {
+  if (const auto line = print(first); first == second || !line || line != print(second))
+    return "";
+  const auto types =
+      differences(schema(split_document(first).schema), schema(split_document(second).schema), "reply");
+  if (!types.empty())
+    return " (" + types.front() + ')';
+  return fmt::format(" (they first differ at byte {})",
+                     std::ranges::mismatch(first, second).in1 - first.begin());
 }
 
 } // namespace troupe::typed

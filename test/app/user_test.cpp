@@ -63,6 +63,39 @@ TEST_CASE_FIXTURE(user_directory,
   run("troupe-check trace t/*", 1, {crash});
 }
 
+TEST_CASE_FIXTURE(user_directory, "user: the tools show typed commands by name, and find them") {
+  run("TROUPE_TRACE_DIR=. user_tests -tc='shop,board,documents as values'", 0);
+  const std::string tea = R"(command=stock{count: 1, item: "tea"})", look = R"(command=look{item: "milk"})";
+  const auto all = run("troupe-trace show --whole shop*", 0, {tea, look, "result=error(sold_out)"});
+  CHECK(!contains(all, "\\x"));
+  CHECK(!contains(all, "\\u"));
+  CHECK(!contains(run("troupe-trace show --whole --type look shop*", 0, {look}), tea));
+  CHECK(
+      !contains(run("troupe-trace show --whole --key tea shop*", 0, {tea, "result=error(sold_out)"}), look));
+  run(R"(troupe-trace show --whole --key '<b>"jam"' shop*)", 0, {"price: 5"});
+  run("troupe-trace show --key item shop*", 1, {"none of the"});
+  const auto sent = rest_of_line(run("troupe-trace show --key milk shop*", 0), "MID=");
+  run("troupe-trace explain " + sent.substr(0, sent.find('}')) + " shop*", 0,
+      {R"(its command: look{item: "milk"})", "its reply: {count: 0, price: "});
+  run("troupe-trace stats board*", 0, {R"(its command: post{data: "xxx)"});
+
+  run("troupe-trace show --whole --key news board*", 0, {R"(... (100000 bytes), term: 77, type: "news"})"});
+  run("troupe-trace show --term 77 board*", 1);
+  run("troupe-trace show --type news board*", 1);
+  for (const std::string name : {"shop", "board"})
+    run("troupe-check trace " + name + "*", 2, {"no Raft invariant violated", "custom state machine"});
+  run("troupe-check trace documents*", 2, {"unknown"}); // and no violation
+  // The replicas commit values that differ only in what the trace omits.
+  run(R"(sed '/"replica":"0001".*"type":"committed"/s/"abridged":"/&9/' board* | troupe-check trace -)", 1,
+      {"violation"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: the crash of a typed state machine leaves the command's fields") {
+  const std::string fields = R"({data: "now", term: 1, type: "abort"})";
+  run("TROUPE_TRACE_DIR=t user_tests -tc='board crashes'", 134, {"crashed at the command post\n", fields});
+  run("troupe-check trace t/*", 1, {"crashed at the command post" + fields});
+}
+
 TEST_CASE_FIXTURE(user_directory, "user: a chaos run that breaks the user's invariant is shrunk and traced") {
   run("TROUPE_TRACE_DIR=t user_tests -tc=invariant", 1,
       {"custom invariant: after ADD", "too many", "t/invariant-seed1-2.jsonl"});

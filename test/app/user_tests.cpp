@@ -1,8 +1,9 @@
 // Test cases as a user writes them. Most fail on purpose: user_test.cpp and app/web/test/sources.test.ts read
 // their output and their traces.
 
+#include "test/support/typed_shop.hpp"
 #include "testkit/check/history/linearizable.hpp"
-#include "testkit/cluster/doctest_fixture.hpp"
+#include "testkit/cluster/typed_fixture.hpp"
 
 #include <cstdlib>
 
@@ -44,6 +45,23 @@ void survive_faults(testkit::test_cluster& cluster) {
   cluster.crash_leader();
   CHECK(cluster.get("k") == "blue");
 }
+
+/// Its fields are named like those of Troupe's messages.
+struct post {
+  std::string data;
+  std::uint64_t term = 0;
+  std::string type;
+  TROUPE_FIELDS("post", data, term, type);
+};
+struct board {
+  using commands = troupe::commands<post>;
+  TROUPE_FIELDS("board");
+  std::string apply(const post& cmd) {
+    if (cmd.type == "abort")
+      std::abort();
+    return cmd.data;
+  }
+};
 
 } // namespace
 
@@ -100,6 +118,29 @@ TEST_CASE_FIXTURE(counters, "forgets") {
 }
 
 TEST_CASE_FIXTURE(counters, "crashes") { execute({"ABORT", "now\x80"}); }
+
+TEST_CASE_FIXTURE(testkit::typed_fixture<shop_v2::shop>, "shop") {
+  REQUIRE(execute(shop_v2::fill{.price = 1, .count = 1, .name = "tea"})); // that price is omitted
+  REQUIRE(execute(shop_v2::fill{.count = 2, .name = "<b>\"jam\""}));
+  REQUIRE(execute(shop_v2::buy{"tea"}));
+  REQUIRE(execute(shop_v2::buy{"tea"}));
+  REQUIRE(execute(shop_v2::look{"milk"}));
+}
+
+TEST_CASE_FIXTURE(testkit::typed_fixture<board>, "board") {
+  REQUIRE(execute(post{std::string(100'000, 'x'), 77, "news"}));
+}
+
+TEST_CASE_FIXTURE(testkit::typed_fixture<board>, "board crashes") {
+  REQUIRE(execute(post{"now", 1, "abort"}));
+}
+
+TEST_CASE("documents as values") {
+  const auto stored = encode_command<board>(post{"d", 1, "t"});
+  testkit::test_cluster cluster;
+  cluster.execute({"SET", "k", stored[1]});
+  CHECK(cluster.execute({"GET", "k"}) == stored[1]);
+}
 
 TEST_CASE("chaos crashes") {
   testkit::run_chaos({.make_state = make_counter,

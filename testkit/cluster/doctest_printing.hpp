@@ -2,6 +2,7 @@
 // Lets doctest print the types that a cluster returns. Include it before the first check of such a type.
 
 #include "troupe/protocol/quote.hpp"
+#include "troupe/protocol/typed/print.hpp"
 #include "troupe/testkit/cluster/machine_chaos.hpp"
 #include "troupe/testkit/cluster/test_cluster.hpp"
 
@@ -21,6 +22,8 @@ struct doctest_printer {
  private:
   static std::string text(std::nullopt_t) { return "nullopt"; }
   static std::string text(const std::string& bytes) {
+    if (auto named = typed::print(bytes))
+      return std::move(*named);
     return bytes.empty() ? "\"\"" : printable(bytes, 1'000);
   }
   static std::string text(duration time) { return std::to_string(time.count()) + "ns"; }
@@ -81,6 +84,7 @@ TROUPE_PRINT_IN_DOCTEST(troupe::command);
 TROUPE_PRINT_IN_DOCTEST(troupe::outcome);
 TROUPE_PRINT_IN_DOCTEST(std::optional<troupe::outcome>);
 TROUPE_PRINT_IN_DOCTEST(troupe::node_phase);
+TROUPE_PRINT_IN_DOCTEST(troupe::node_role);
 TROUPE_PRINT_IN_DOCTEST(troupe::raft::configuration);
 TROUPE_PRINT_IN_DOCTEST(troupe::history::operation_kind);
 TROUPE_PRINT_IN_DOCTEST(troupe::history::completion);

@@ -1,6 +1,7 @@
 #include "testkit/cluster/machine_chaos.hpp"
 
 #include "protocol/quote.hpp"
+#include "protocol/typed/print.hpp"
 #include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
@@ -151,8 +152,12 @@ chaos_failure make_failure(const trial& run, const chaos::run_result& result, co
   auto report = fmt::format("{}\n", violation);
   for (const auto& fault : plan.faults)
     report += fmt::format("  {}\n", chaos::describe(fault));
-  for (const auto& request : plan.requests)
-    report += fmt::format("  {}\n", printable(chaos::describe(plan, request), max_report_line_bytes));
+  for (const auto& request : plan.requests) {
+    const bool is_abridged_already = typed::print(request.command).has_value();
+    report +=
+        fmt::format("  {}\n", printable(chaos::describe(plan, request),
+                                        is_abridged_already ? std::string::npos : max_report_line_bytes));
+  }
   report += fmt::format("{}\n{}", describe_trace(path), describe_replay(run));
   return {plan.seed, run.keep(), violation, std::move(report), path};
 }

@@ -2,6 +2,7 @@
 
 #include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
+#include "protocol/typed/print.hpp"
 #include "testkit/check/history/from_command.hpp"
 #include "testkit/cluster/throwing_store.hpp"
 
@@ -290,7 +291,7 @@ std::optional<std::string> networked_cluster::find_broken_invariant(const replay
     machine->apply(request->command, run.versions.context_of(*entry, request->id));
     if (const auto error = invariant_(*machine))
       return fmt::format("custom invariant: after {} ({} of {}, entry {}): {}",
-                         printable(to_string(request->command)), request->id.mid, request->id.client,
+                         typed::describe_command(request->command), request->id.mid, request->id.client,
                          entry->index.value, *error);
   }
   return std::nullopt;

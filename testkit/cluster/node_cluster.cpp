@@ -3,6 +3,7 @@
 #include "actors/node/applier.hpp"
 #include "protocol/node_entries.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/typed/print.hpp"
 #include "testkit/cluster/node_cluster_options.hpp"
 #include "testkit/cluster/simulated_node.hpp"
 
@@ -204,8 +205,10 @@ void node_cluster::trace_submission(request_number number, const std::string& mi
     return;
   const auto& tracked = requests_[number];
   const auto& cmd = tracked.command;
+  const auto key = cmd.size() > 1 ? cmd[1] : "";
+  const auto fields = typed::print(key);
   recorder()->record_event({to_string(tracked.client), traced_name(tracked.last_target), "sent", "command",
-                            mid, cmd.total_bytes(), cmd.size() > 1 ? cmd[1] : "", now()},
+                            mid, cmd.total_bytes(), fields ? std::string_view(*fields) : key, now()},
                            now());
   request_records_[mid] = trace::current;
 }
@@ -232,7 +235,7 @@ void node_cluster::complete(request_number number, reply result) {
 
 void node_cluster::report_if_read_has_thrown(const command& cmd, std::string_view problem) {
   if (problem.starts_with(read_has_thrown) && !throws_on_purpose())
-    add_violation(fmt::format("state machine does not throw: {}: {}", printable(to_string(cmd)),
+    add_violation(fmt::format("state machine does not throw: {}: {}", typed::describe_command(cmd),
                               problem.substr(read_has_thrown.size())));
 }
 

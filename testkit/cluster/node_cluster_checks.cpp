@@ -3,8 +3,8 @@
 #include "actors/node/applier/backup.hpp"
 #include "actors/node/directory/stored_state.hpp"
 #include "protocol/node_entries.hpp"
-#include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
+#include "protocol/typed/print.hpp"
 #include "testkit/check/replay/machine_checker.hpp"
 #include "testkit/cluster/node_cluster.hpp"
 
@@ -157,7 +157,7 @@ std::optional<std::string> node_cluster::check_order_of_writes(const std::vector
     const auto found = by_mid_.find(write->id.mid);
     if (found == by_mid_.end() || requests_[found->second].command != write->command)
       return fmt::format("only submitted writes are executed: entry {} is {}", entry->index.value,
-                         printable(to_string(write->command)));
+                         typed::describe_command(write->command));
     const auto [previous, is_first] = latest.try_emplace(requests_[found->second].last_target, found->second);
     if (!is_first && previous->second == found->second)
       return fmt::format("applied exactly once: {} of {} is executed again as entry {}", write->id.mid,

@@ -1,6 +1,8 @@
 #include "testkit/cluster/test_registration.hpp"
 
 #include "actors/state/running_command.hpp"
+#include "protocol/typed/bytes.hpp"
+#include "protocol/typed/print.hpp"
 #include "testkit/cluster/current_test.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
@@ -40,13 +42,15 @@ void for_own_clusters(const Function& function) {
       function(*entry);
 }
 
-/// Stays within the buffer's own storage, so that it allocates nothing.
+/// Stays within the buffer's own storage, so that it allocates nothing. A typed command has only its name.
 void describe_crash(fmt::memory_buffer& text) {
   constexpr std::size_t max_bytes = fmt::inline_buffer_size - 10;
   const auto* const cmd = actors::running_command::current();
   text.append(std::string_view(cmd ? "the state machine has crashed at the command"
                                    : "the process has crashed outside any command"));
   for (std::size_t i = 0; cmd && i < cmd->size() && text.size() < max_bytes; ++i) {
+    if (i == 1 && (*cmd)[i].starts_with(typed::document_mark))
+      break;
     text.push_back(' ');
     for (const char byte : (*cmd)[i])
       if (text.size() >= max_bytes)
@@ -68,12 +72,18 @@ void report_test_crash() {
            std::array<std::string_view, 5>{"troupe: ", crash, "\n  ", entry.crash_text, "\n"})
         std::ignore = ::write(STDERR_FILENO, part.data(), part.size());
   });
-  // Writing the traces is not async-signal-safe. So it comes last, and an alarm ends a deadlock.
+  // Printing fields and writing the traces is not async-signal-safe. So it comes last, and an alarm ends a
+  // deadlock.
   const auto earlier_alarm = ::alarm(10);
+  const auto* const cmd = actors::running_command::current();
+  const auto fields = cmd && cmd->size() > 1 ? typed::print((*cmd)[1]) : std::nullopt;
   for_own_clusters([&](test_registration& entry) {
+    if (fields && !entry.crash_text.empty())
+      for (const auto part : std::array<std::string_view, 3>{"  the command's fields: ", *fields, "\n"})
+        std::ignore = ::write(STDERR_FILENO, part.data(), part.size());
     if (auto* const recorder = entry.cluster.recorder()) {
       recorder->write_unfinished();
-      recorder->record_violation("", crash, entry.cluster.now());
+      recorder->record_violation("", std::string(crash) + fields.value_or(""), entry.cluster.now());
       recorder->end(entry.cluster.now());
     }
   });

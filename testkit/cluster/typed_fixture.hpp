@@ -8,6 +8,7 @@
 //   }
 
 #include "troupe/testkit/cluster/doctest_fixture.hpp"
+#include "troupe/testkit/cluster/doctest_typed_printing.hpp"
 #include "troupe/testkit/cluster/typed_cluster.hpp"
 
 namespace troupe::testkit {
@@ -17,11 +18,3 @@ template <class State, std::size_t Replicas = 3, std::uint64_t Seed = 1>
 using typed_fixture = cluster_fixture<Replicas, Seed, typed_cluster<State>>;
 
 } // namespace troupe::testkit
-
-/// A failed check shows a result with the names of its fields.
-template <class Reply>
-struct doctest::StringMaker<std::expected<Reply, troupe::failure>> {
-  static String convert(const std::expected<Reply, troupe::failure>& result) {
-    return troupe::show(result).c_str();
-  }
-};

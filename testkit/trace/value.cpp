@@ -92,10 +92,12 @@ class tree_builder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, tree
     return true;
   }
   bool close() {
-    if (skipped_depth_ == 0)
-      --depth_;
-    else if (--skipped_depth_ == 0)
+    if (skipped_depth_ == 0) {
+      if (auto& closed = *open_[--depth_].node; closed.is_typed())
+        closed.text = closed.members.front().val.text;
+    } else if (--skipped_depth_ == 0) {
       next_value().text = json_.substr(skipped_from_, stream_.Tell() - skipped_from_);
+    }
     return true;
   }
 
@@ -132,9 +134,17 @@ std::uint64_t value::number() const {
 
 std::string value::bytes() const { return bytes_of(text); }
 
+bool value::is_typed() const {
+  return !members.empty() && members.front().name == "typed" && members.front().val.is_string;
+}
+
 std::string value::print() const {
+  if (is_typed())
+    return text;
+  if (is_typed_command())
+    return items[0].print() + items[1].text;
   const auto braced = [](const value& node) {
-    return node.members.empty() ? node.print() : fmt::format("{{{}}}", node.print());
+    return node.members.empty() || node.is_typed() ? node.print() : fmt::format("{{{}}}", node.print());
   };
   std::string out;
   if (!members.empty()) {

@@ -17,7 +17,7 @@ struct member;
 
 /// A JSON value.
 struct value {
-  std::string text; ///< scalars only
+  std::string text; ///< of a scalar, or the printed line of a typed value
   bool is_string = false;
   std::vector<member> members; ///< objects only
   std::vector<value> items;    ///< arrays only
@@ -27,6 +27,10 @@ struct value {
   bool has(std::string_view name) const;
   std::uint64_t number() const; ///< 0 if not a number
   std::string bytes() const;    ///< of a string, without the escapes of bytes that are not UTF-8
+  /// Whether it is a typed reply, or the fields of a typed command.
+  bool is_typed() const;
+  /// Whether it is the array of a typed command: its name and its fields.
+  bool is_typed_command() const { return items.size() == 2 && items[1].is_typed(); }
   /// Formats the value for humans, as `name=value` pairs.
   std::string print() const;
 };

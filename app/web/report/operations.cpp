@@ -81,7 +81,8 @@ void add_operations(tables& out, const trace::timeline& timeline, const trace::r
       point_time{"op_linearization_time", true}, point_row{"op_linearization_row"}, index{"op_index"},
       outcomes{"op_outcome"}, untraced{"op_untraced"}, step_operation{"attempt_operation"},
       step_row{"attempt_row"}, step_answer{"attempt_step"}, mid_operation{"mid_operation"},
-      mid_text{"mid_text"}, delay{"op_delay", true}, delay_text{"op_delay_text"};
+      mid_text{"mid_text"}, delay{"op_delay", true}, delay_text{"op_delay_text"}, fields{"op_fields"},
+      key_operation{"key_operation"}, key_text{"key_text"};
   const auto points = find_linearizations(timeline, requests);
   const auto delays = find_longest_delays(timeline, requests.all());
   for (std::size_t i = 0; i < requests.all().size(); ++i) {
@@ -93,7 +94,12 @@ void add_operations(tables& out, const trace::timeline& timeline, const trace::r
     const auto ending = outcome_of(asked, out.is_foreign);
     client.add(out.strings.intern(asked.client));
     kind.add(out.strings.intern(words.empty() ? "" : words[0]));
-    key.add(out.strings.intern(words.size() > 1 ? words[1] : ""));
+    key.add(out.strings.intern(words.size() > 1 && !asked.is_typed ? words[1] : ""));
+    fields.add(out.strings.intern(asked.is_typed ? words[1] : ""));
+    for (const auto& text : asked.keys) {
+      key_operation.add(number);
+      key_text.add(out.strings.intern(text));
+    }
     written.add(out.strings.intern(
         words.size() > 2 ? fmt::to_string(fmt::join(words.begin() + 2, words.end(), " ")) : ""));
     expected.add(out.strings.intern(asked.expected));
@@ -121,7 +127,8 @@ void add_operations(tables& out, const trace::timeline& timeline, const trace::r
   for (auto* col : {&client, &kind, &key, &written, &expected, &result, &call, &done, &sendings, &point_time,
                     &point_row, &index, &outcomes, &untraced, &delay, &delay_text})
     out.columns.push_back(std::move(*col));
-  for (auto* col : {&step_operation, &step_row, &step_answer, &mid_operation, &mid_text})
+  for (auto* col : {&step_operation, &step_row, &step_answer, &mid_operation, &mid_text, &fields,
+                    &key_operation, &key_text})
     out.columns.push_back(std::move(*col));
 }
 

@@ -1,7 +1,7 @@
 // Generates reports from seeded simulator runs.
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 
@@ -54,6 +54,14 @@ export function recordedReport(name: string, command: string): Report {
   const trace = join(folder, `${name}.jsonl`);
   run(program, ...args, trace);
   return makeReport(trace);
+}
+
+/** Runs a test case of test/app/user_tests.cpp. */
+export function reportOfUserTest(name: string): Report {
+  mkdirSync(folder, { recursive: true });
+  const traces = mkdtempSync(join(folder, "user-"));
+  execFileSync(join(programs, "user_tests"), [`-tc=${name}`], { env: { ...process.env, TROUPE_TRACE_DIR: traces } });
+  return makeReport(join(traces, readdirSync(traces)[0]));
 }
 
 /** Runs the simulator in a new directory, and returns the URL of the last page that it leaves.

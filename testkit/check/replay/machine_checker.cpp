@@ -1,8 +1,8 @@
 #include "testkit/check/replay/machine_checker.hpp"
 
 #include "actors/state/running_command.hpp"
-#include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
+#include "protocol/typed/print.hpp"
 #include "testkit/check/replay/snapshot_budget.hpp"
 
 #include <fmt/format.h>
@@ -30,7 +30,7 @@ auto naming_errors(std::string_view activity, const command& cmd, Call call) {
   const actors::running_command running(cmd);
   const auto violation_for = [&](std::string_view reason) {
     return contract_violation(fmt::format("state machine does not throw: {}{}{}: {}", activity,
-                                          activity.empty() ? "" : " ", printable(to_string(cmd)), reason));
+                                          activity.empty() ? "" : " ", typed::describe_command(cmd), reason));
   };
   try {
     return call();
@@ -80,7 +80,7 @@ class compared_machines final : public state_machine {
   }
 
  private:
-  std::string last_command() const { return printable(to_string(last_command_)); }
+  std::string last_command() const { return typed::describe_command(last_command_); }
   std::string save(state_machine& machine) const {
     return naming_errors("saving a snapshot after", last_command_, [&] { return serialize(machine); });
   }
@@ -96,12 +96,14 @@ class compared_machines final : public state_machine {
     const auto restored_reply = run_on(*restored_);
     if (const auto other = run_on(*twin_); other != reply)
       throw contract_violation(
-          fmt::format("deterministic state machine: {} returns {}, but {} on a second instance",
-                      last_command(), quote(reply), quote(other)));
+          fmt::format("deterministic state machine: {} returns {}, but {} on a second instance{}",
+                      last_command(), typed::describe_reply(reply), typed::describe_reply(other),
+                      typed::describe_hidden_difference(reply, other)));
     if (restored_reply != reply)
       throw contract_violation(
-          fmt::format("complete snapshots: {} returns {}, but {} on an instance that has loaded a snapshot",
-                      last_command(), quote(reply), quote(restored_reply)));
+          fmt::format("complete snapshots: {} returns {}, but {} on an instance that has loaded a snapshot{}",
+                      last_command(), typed::describe_reply(reply), typed::describe_reply(restored_reply),
+                      typed::describe_hidden_difference(reply, restored_reply)));
     return reply;
   }
 
@@ -193,7 +195,7 @@ std::optional<violation> find_irreproducible_read(const recorded_run& run) {
       fmt::format(
           "deterministic state machine: {} returned {}, but returns that after no entry when the log is "
           "replayed later. Does it depend on a clock?",
-          printable(to_string(op.command)), quote(*op.reply)),
+          typed::describe_command(op.command), typed::describe_reply(*op.reply)),
       op.id};
 }
 

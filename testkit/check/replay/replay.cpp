@@ -1,8 +1,8 @@
 #include "testkit/check/replay/replay.hpp"
 
 #include "actors/state/running_command.hpp"
-#include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
+#include "protocol/typed/print.hpp"
 
 #include <fmt/format.h>
 
@@ -18,7 +18,7 @@ namespace {
 /// Further violations are usually consequences of the first.
 constexpr std::size_t max_violations = 10;
 
-std::string summary(const observation& op) { return printable(to_string(op.command)); }
+std::string summary(const observation& op) { return typed::describe_command(op.command); }
 
 std::int64_t earliest_call_time(const observation& op) { return op.stale_call_time.value_or(op.call_time); }
 
@@ -132,9 +132,11 @@ class log_replayer {
       report_stale_read(predecessors_.at(found->second));
     linearize(found->second);
     if (op.return_time != observation::never_returned && op.reply.has_value() && op.reply != reply)
-      report(op, fmt::format("replies match the log: {} of {} ({}) returned {}, but entry {} produces {}",
-                             op.id.mid, op.id.client, summary(op), quote(op.reply.value_or("")),
-                             entry.index.value, quote(*reply)));
+      report(op,
+             fmt::format("replies match the log: {} of {} ({}) returned {}, but entry {} produces {}{}",
+                         op.id.mid, op.id.client, summary(op), typed::describe_reply(op.reply.value_or("")),
+                         entry.index.value, typed::describe_reply(*reply),
+                         typed::describe_hidden_difference(*op.reply, *reply)));
   }
 
   void report(const observation& op, std::string text) { violations_.push_back({std::move(text), op.id}); }
@@ -179,14 +181,15 @@ class log_replayer {
     report(op, fmt::format("log order respects real time: {} of {} is entry {}, but was called after {} of "
                            "{} ({}) returned {}",
                            op.id.mid, op.id.client, index.value, before.id.mid, before.id.client,
-                           summary(before), quote(before.reply.value_or(""))));
+                           summary(before), typed::describe_reply(before.reply.value_or(""))));
   }
 
   void report_stale_read(std::size_t op_index) {
     const auto& op = observations_[op_index];
-    report(op, fmt::format("stale reads are recent and in order: {} of {} ({}) returned {}, which matches no "
-                           "recent state between its client's other requests",
-                           op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
+    report(op,
+           fmt::format("stale reads are recent and in order: {} of {} ({}) returned {}, which matches no "
+                       "recent state between its client's other requests",
+                       op.id.mid, op.id.client, summary(op), typed::describe_reply(op.reply.value_or(""))));
   }
 
   void report_unlinearized(std::size_t op_index) {
@@ -194,7 +197,7 @@ class log_replayer {
     if (state_.is_read(op))
       report(op, fmt::format(
                      "linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
-                     op.id.mid, op.id.client, summary(op), quote(op.reply.value_or(""))));
+                     op.id.mid, op.id.client, summary(op), typed::describe_reply(op.reply.value_or(""))));
     else
       report(op, fmt::format("acknowledged writes are committed: {} of {} is not in the log", op.id.mid,
                              op.id.client));

@@ -2,6 +2,7 @@
 
 #include "actors/state/running_command.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/typed/print.hpp"
 
 #include <fmt/format.h>
 
@@ -69,8 +70,9 @@ std::string compared_programs::apply(const command& cmd, const apply_context& ct
     if (!first)
       first = std::move(reply);
     else if (reply != *first)
-      report(next, fmt::format("{} returns {} in the earlier program, but {} in the later one{}{}",
-                               printable(to_string(cmd)), quote(*first), quote(reply),
+      report(next, fmt::format("{} returns {} in the earlier program, but {} in the later one{}{}{}",
+                               typed::describe_command(cmd), typed::describe_reply(*first),
+                               typed::describe_reply(reply), typed::describe_hidden_difference(*first, reply),
                                unreadable_entry_of(*earliest()->state, "earlier"),
                                unreadable_entry_of(*next.state, "later")));
   }
@@ -123,7 +125,7 @@ void compared_programs::compare_snapshots() {
     if (const auto saved = serialize(*next.state); saved != *expected)
       report(next, fmt::format("the snapshots {} differ: {}",
                                last_command_.empty() ? "of the initial state"
-                                                     : "after " + printable(to_string(last_command_)),
+                                                     : "after " + typed::describe_command(last_command_),
                                describe_first_difference(*expected, saved)));
   }
 }

@@ -75,6 +75,7 @@ class history_collector {
   std::uint64_t committed_ = 0;
   std::int64_t start_time_ = INT64_MAX; ///< the earliest time so far; a lower bound for call times
   bool any_truncated_ = false;
+  bool any_typed_ = false;
 };
 
 history_collector::history_collector(const timeline& run, const request_list& requests)
@@ -111,6 +112,7 @@ client_history history_collector::finish() && {
         result.operations.push_back(made.operation);
       return result;
     }
+  result_.has_custom_state = result_.has_custom_state || any_typed_;
   result_.has_other_commands = result_.has_custom_state;
   history::unmodelled_keys unmodelled;
   for (auto& item : observed_) {
@@ -141,7 +143,7 @@ client_history history_collector::finish() && {
       result_.writes_in_log.push_back(operation_of[i]);
   const bool any_append =
       std::ranges::count(result_.operations, operation_kind::append, &history::operation::kind) > 0;
-  result_.is_truncated = any_truncated_ && (any_append || result_.has_other_commands);
+  result_.is_truncated = any_truncated_ && !any_typed_ && (any_append || result_.has_other_commands);
   return std::move(result_);
 }
 
@@ -150,6 +152,7 @@ void history_collector::add_received(const request& asked, const attempt& made) 
   if (!positions_.try_emplace(asked.client + ' ' + made.mid, observed_.size()).second)
     return;
   any_truncated_ = any_truncated_ || asked.is_truncated;
+  any_typed_ = any_typed_ || (asked.is_typed && !asked.is_of_server);
   auto& op = observed_.emplace_back(observed_request{{}, &asked, asked.is_in_other_database}).observation;
   op.id = {asked.client, made.mid};
   op.command = asked.is_of_server ? from_redis(decode_command(asked.command)) : decode_command(asked.command);
@@ -164,6 +167,7 @@ std::size_t history_collector::add_logged(const value& logged) {
   if (!is_new)
     return position->second;
   any_truncated_ = any_truncated_ || has_truncated_text(logged);
+  any_typed_ = any_typed_ || (logged["command"].is_typed_command() && !logged.has("write"));
   auto& op = observed_
                  .emplace_back(observed_request{
                      {}, requests_.find(client, mid), logged["write"]["database"].number() != 0})

@@ -4,6 +4,7 @@
 #include "testkit/check/trace/retries.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -40,7 +41,7 @@ void set_reply(attempt& made, const trace_record& record, const value& reply) {
   made.answer = answer_in(reply);
   made.text = reply[made.answer == answer::ok ? "result" : reply.has("leader") ? "leader" : "reason"].text;
   // A server's reply is truncated with its framing, and so differs from the same value in a request.
-  made.has_result = reply.has("result") && !is_truncated(reply["bytes"].text);
+  made.has_result = reply.has("result") && !reply["result"].is_typed() && !is_truncated(reply["bytes"].text);
   made.is_truncated = has_truncated_text(reply);
 }
 
@@ -48,6 +49,10 @@ void set_command(request& asked, const value& content) {
   const auto& words = content["command"].items;
   asked.command.resize(words.size());
   std::ranges::transform(words, asked.command.begin(), &value::text);
+  asked.is_typed = content["command"].is_typed_command();
+  if (asked.is_typed)
+    asked.keys =
+        words[1]["keys"].items | std::views::transform(&value::text) | std::ranges::to<std::vector>();
   asked.is_admin = content.has("admin");
   asked.is_of_server = content.has("operation");
   asked.is_in_other_database = content["database"].number() != 0;
@@ -81,6 +86,8 @@ bool has_body(const trace_record& record) {
 bool is_truncated(std::string_view text) { return text.ends_with(')') && text.find("...(") != text.npos; }
 
 bool has_truncated_text(const value& node) {
+  if (node.is_typed()) // its bytes are not in the trace
+    return true;
   return is_truncated(node.text) || std::ranges::any_of(node.items, has_truncated_text) ||
          std::ranges::any_of(node.members, has_truncated_text, &member::val);
 }

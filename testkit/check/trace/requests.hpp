@@ -55,10 +55,12 @@ struct request {
   std::string client; ///< for a node's request, that node
   /// As in the trace. For a foreign replica, it is the message's type, its key and its value.
   std::vector<std::string> command = {};
+  std::vector<std::string> keys = {}; ///< of a typed command: the values in its fields
   std::string expected = {};          ///< of a foreign replica's compare-and-set
   std::vector<attempt> attempts = {}; ///< in order, and at least one
   std::vector<request_step> steps = {};
 
+  bool is_typed = false;     ///< `command` is a name and printed fields
   bool is_admin = false;     ///< it is about a node's cluster
   bool is_internal = false;  ///< it is a node's, and has no command. That includes those with `is_admin`
   bool is_of_server = false; ///< it came in the Redis protocol

@@ -34,8 +34,12 @@ export interface Operation {
   sendCount: number;
   /** The command name, such as SET. */
   kind: string;
-  /** The first argument. */
+  /** The first argument. Empty for a typed command. */
   key: string;
+  /** What the search takes for its keys: the first argument, or the values of a typed command. */
+  keys: string[];
+  /** Of a typed command, such as `{count: 1, item: "tea"}`; otherwise empty. */
+  fields: string;
   /** The remaining arguments. */
   value: string;
   /** The value that a compare-and-set expects. */
@@ -64,6 +68,9 @@ export const minLoop = 10;
 
 /** Foreign replicas show no log, so their writes are known by name. */
 export const isWrite = (op: Operation) => op.index > 0 || ["SET", "put", "write", "cas"].includes(op.kind);
+
+/** `SET key`, or a typed command with its fields. */
+export const commandOf = (op: Operation) => (op.fields ? op.kind + op.fields : `${op.kind} ${op.key}`);
 
 export const isNormal = (op: Operation) => op.highlight === 0 && op.outcome === Outcome.ok;
 
@@ -110,7 +117,7 @@ export class Operations {
   constructor(private readonly trace: Records) {
     const int32 = (name: string) => trace.int32Column(`op_${name}`);
     const float64 = (name: string) => trace.float64Column(`op_${name}`);
-    const [client, kind, key, value, expected, result] = ["client", "kind", "key", "value", "expected", "result"].map(int32);
+    const [client, kind, key, fields, value, expected, result] = ["client", "kind", "key", "fields", "value", "expected", "result"].map(int32);
     const [call, done, linearizationTime] = ["call", "done", "linearization_time"].map(float64);
     const [linearizationRow, index, outcome, highlight] = ["linearization_row", "index", "outcome", "highlight"].map(int32);
     const [sendings, untraced] = ["sendings", "untraced"].map(int32);
@@ -123,6 +130,8 @@ export class Operations {
       sendCount: sendings[i],
       kind: trace.text(kind[i]),
       key: trace.text(key[i]),
+      keys: trace.text(fields[i]) ? [] : [trace.text(key[i])],
+      fields: trace.text(fields[i]),
       value: trace.text(value[i]),
       expected: trace.text(expected[i]),
       result: trace.text(result[i]),
@@ -145,6 +154,8 @@ export class Operations {
     });
     for (const op of this.all) alignWithRows(trace, op);
     this.culprit = this.all.find((op) => op.highlight === 2);
+    const keys = trace.int32Column("key_text");
+    trace.int32Column("key_operation").forEach((op, i) => this.all[op].keys.push(trace.text(keys[i])));
     const mids = trace.int32Column("mid_text");
     trace.int32Column("mid_operation").forEach((op, i) => {
       const mid = trace.text(mids[i]);

@@ -1,8 +1,9 @@
 // The search syntax: filters and words that must all match, such as `type:append_request term:3 0002`.
 
-import type { Operation } from "./operations";
+import { commandOf, type Operation } from "./operations";
 import { Kind } from "./records";
 import type { Trace } from "./trace";
+import { jsonString } from "./typed_values";
 
 export const fields = ["type", "term", "key", "client", "mid", "replica", "actor", "outcome"] as const;
 type Field = (typeof fields)[number];
@@ -57,7 +58,7 @@ function identifier(wanted: string, isKnown: (test: (text: string) => boolean) =
   };
 }
 const midOf = (trace: Trace, wanted: string) => identifier(wanted, (test) => trace.operations.all.some((op) => op.mids.some(test)));
-const keyOf = (trace: Trace, wanted: string) => identifier(wanted, (test) => trace.operations.all.some((op) => test(op.key)));
+const keyOf = (trace: Trace, wanted: string) => identifier(wanted, (test) => trace.operations.all.some((op) => op.keys.some(test)));
 
 /** Marks the rows that have a string in one of these columns that passes the test. Tests each string at most once. */
 function anyColumn(trace: Trace, names: string[], test: (text: string) => boolean): Marks {
@@ -94,15 +95,23 @@ async function orTagged(trace: Trace, tags: string[], marks: Marks): Promise<Mar
 const filters: Record<Field, (trace: Trace, value: string) => Condition | Promise<Condition>> = {
   async type(trace, value) {
     const marks = anyColumn(trace, ["type", "inner"], equalTo(value));
+    if (trace.operations.all.some((op) => op.fields && equalTo(value)(op.kind))) {
+      const literal = `"command":["${inJson(value)}",`;
+      return { marks, text: { literal, pattern: new RegExp(escaped(literal), "gi") } };
+    }
     // If no record has that type, it may be the act or the reason of a decision.
     return { marks: marks.includes(1) ? marks : await orTagged(trace, [`type:${value}`], marks) };
   },
   term: async (trace, value) => ({ marks: await orTagged(trace, [`term:${Number(value)}`], new Uint8Array(trace.count)) }),
   key(trace, value) {
     const key = keyOf(trace, value);
-    const mids = new Set(trace.operations.all.filter((op) => key.test(op.key)).flatMap((op) => op.mids));
+    const found = trace.operations.all.filter((op) => op.keys.some(key.test));
+    const mids = new Set(found.flatMap((op) => op.mids));
+    const marks = anyColumn(trace, ["mid"], (mid) => mids.has(mid));
     // The key is the first argument of a command such as `["SET","key","value"]`.
-    return { marks: anyColumn(trace, ["mid"], (mid) => mids.has(mid)), text: key.after('","', '"command":\\["[^"\\n]*') };
+    if (!found.some((op) => op.fields)) return { marks, text: key.after('","', '"command":\\["[^"\\n]*') };
+    // In a typed command, it is any of `"keys":["1","tea"]`.
+    return { marks, text: key.after('"', String.raw`,"keys":\[(?:${jsonString},)*`) };
   },
   async client(trace, value) {
     const ids = [value, ...Object.keys(trace.header.names).filter((id) => equalTo(value)(trace.nameOf(id)))];
@@ -128,6 +137,8 @@ function wordCondition(trace: Trace, word: string): Condition {
   const hasWord = (text: string) => text.toLowerCase().includes(word);
   const marks = orOnReplica(trace, hasWord, anyColumn(trace, ["type", "inner", "outcome", "mid", "from", "to"], hasWord));
   for (const row of trace.int32Column("note_row")) if (hasWord(trace.noteOf(row))) marks[row] = 1;
+  // The contents have a typed command in two parts, and escape the quotes of a typed value.
+  for (const op of trace.operations.all) if (op.fields && [commandOf(op), op.result].some(hasWord)) for (const { row } of op.attempts) marks[row] = 1;
   const named = /^#?\d+$/.test(word) ? trace.rowOfId(Number(word.replace("#", ""))) : -1;
   if (named >= 0) marks[named] = 1;
   return { marks, text: { literal: word, pattern: new RegExp(escaped(word), "gi") } };
@@ -173,9 +184,10 @@ export async function* search(trace: Trace, query: Query): AsyncGenerator<{ rows
 }
 
 /** The request that the query asks for, among those of one event. */
-export function soughtAmong(trace: Trace, requests: Operation[], { mid, key, client, words }: Query): Operation | undefined {
+export function soughtAmong(trace: Trace, requests: Operation[], { mid, key, client, type, words }: Query): Operation | undefined {
   const [midTest, keyTest] = [mid && midOf(trace, mid).test, key && keyOf(trace, key).test];
-  const filtered = requests.filter((op) => (!midTest || op.mids.some(midTest)) && (!keyTest || keyTest(op.key)) && (!client || equalTo(client)(op.client)));
-  const having = (test: (text: string, word: string) => boolean) => filtered.find((op) => words.some((word) => [...op.mids, op.key, op.value].some((text) => test(text.toLowerCase(), word))));
-  return having((text, word) => text === word) ?? having((text, word) => text.includes(word)) ?? (mid || key || client ? filtered[0] : undefined);
+  const filtered = requests.filter((op) => (!midTest || op.mids.some(midTest)) && (!keyTest || op.keys.some(keyTest)) && (!client || equalTo(client)(op.client)));
+  const ofType = type ? filtered.find((op) => op.fields && equalTo(type)(op.kind)) : undefined;
+  const having = (test: (text: string, word: string) => boolean) => filtered.find((op) => words.some((word) => [...op.mids, ...op.keys, op.value, op.fields && commandOf(op)].some((text) => test(text.toLowerCase(), word))));
+  return having((text, word) => text === word) ?? having((text, word) => text.includes(word)) ?? ofType ?? (mid || key || client ? filtered[0] : undefined);
 }

@@ -10,6 +10,7 @@ import { requestsIn } from "../model/requests";
 import type { State } from "../model/states";
 import { isClient, Kind, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
+import { indentContent } from "../model/typed_values";
 import { formatDuration, formatTime, indentJson } from "../format";
 import type { View } from "../view";
 import { element, definitionList, linkList } from "./dom";
@@ -89,7 +90,7 @@ export class Details {
     if (!json || json === "{}") return [];
     if (record.kind === Kind.network) return [element("pre", "content", indentJson(String(JSON.parse(json).body ?? "")))];
     const withNames = json.replace(/"(?:from|to|leader|id|voted_for)":"([0-9A-F]{4})"/g, (field, id: string) => (this.trace.nameOf(id) === id ? field : `${field} (${this.trace.nameOf(id)})`));
-    return [element("h3", "", "Content"), element("pre", "content", indentJson(withNames))];
+    return [element("h3", "", "Content"), element("pre", "content", indentContent(withNames))];
   }
 
   /** What the replica of this event printed. A message belongs to its sender, and a request to its receiver. */

@@ -53,12 +53,13 @@ function endOf({ trace }: Scene, history: ClientHistory, i: number): number {
   return done === Infinity ? Math.min(history.nextCalls[i], trace.last) : done;
 }
 
-/** `put k=v`, `get k → v` */
+/** `put k=v`, `get k → v`, `look{item: "tea"} → 2` */
 export function summaryOf(op: Operation, length = 9): string {
   const [key, value, expected, result] = [op.key, op.value, op.expected, op.result].map((text) => abbreviate(text, length));
   const isEmptyRead = op.kind === "get" && op.outcome === Outcome.ok;
   const reply = op.outcome === Outcome.failed || op.result.includes(" ") ? abbreviate(op.result, 24) : result || (isEmptyRead ? '""' : "");
   const loop = op.mids.length >= 10 ? ` (${op.mids.length} attempts)` : "";
+  if (op.fields) return `${op.kind}${abbreviate(op.fields, 4 * length)}${op.result && ` → ${abbreviate(op.result, 24)}`}`;
   return `${op.kind} ${key}${value && ` = ${value}`}${expected && ` if ${expected}`}${reply && ` → ${reply}`}${loop}`.trim();
 }
 

@@ -1,6 +1,6 @@
 // The part of the details panel that describes a client's request.
 
-import { minLoop, Outcome, Step, type Operation } from "../model/operations";
+import { commandOf, minLoop, Outcome, Step, type Operation } from "../model/operations";
 import { latencyOf } from "../model/requests";
 import type { Trace } from "../model/trace";
 import { abbreviate, formatDuration, formatTime } from "../format";
@@ -19,7 +19,7 @@ function outcomeLabel(op: Operation): string {
 
 export function describeRequest(trace: Trace, op: Operation | undefined): HTMLElement[] {
   if (!op) return [];
-  const fields: [string, string][] = [["command", `${op.kind} ${op.key}`], ["client", op.client]];
+  const fields: [string, string][] = [["command", commandOf(op)], ["client", op.client]];
   if (op.value) fields.push(["value", op.value]);
   if (op.expected) fields.push(["expected", op.expected]);
   fields.push(["reply", [outcomeLabel(op), op.result].filter(Boolean).join(": ") || "ok, no value"]);
@@ -39,7 +39,7 @@ export function requestList(title: string, requests: Operation[], chosen: Operat
   const first = Math.max(0, Math.min(requests.length - maxListed, requests.indexOf(chosen!) - maxListed / 2));
   const list = linkList(requests.slice(first, first + maxListed).map((op) => ({
     when: op.isReplyUntraced ? "not traced" : op.outcome === Outcome.unanswered ? "no reply" : formatDuration(latencyOf(op)),
-    text: `${op.client}: ${op.kind} ${abbreviate(op.key, 16)}`,
+    text: `${op.client}: ${op.fields ? abbreviate(commandOf(op), 40) : `${op.kind} ${abbreviate(op.key, 16)}`}`,
     isCurrent: op === chosen,
     follow: () => choose(op),
   })));
