@@ -44,7 +44,7 @@ troupe_test_sources(test_testkit cluster PRECOMPILE caf
   fuzz/*_fuzz.cpp)
 # In one unit, the specializations must precede the checks of all files.
 set_target_properties(test_testkit_cluster PROPERTIES
-  UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/doctest_printing.hpp\"")
+  UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/doctest_typed_printing.hpp\"")
 target_include_directories(test_testkit_cluster PRIVATE ../docs/examples)
 target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 
@@ -99,10 +99,12 @@ add_executable(cpp_probe app/replicas/probe.cpp)
 target_link_libraries(cpp_probe PRIVATE Threads::Threads)
 
 # The documentation examples. Each exits with status 1 if its checks fail.
-foreach(example bank lost_leader split)
+foreach(example auction_mistakes auction_test bank counters lost_leader split)
   troupe_test_helper(example_${example} ../docs/examples/${example}.cpp troupe_testkit)
   add_test(NAME "example ${example}" COMMAND example_${example})
 endforeach()
+target_link_libraries(example_auction_test PRIVATE doctest::doctest)
+set_target_properties(example_auction_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON) # it configures doctest
 
 # Real nodes, on loopback. scripts/node-faults and scripts/bench run tally_node.
 if(TARGET troupe_node)
@@ -131,6 +133,12 @@ if(TARGET troupe_node)
   troupe_test_helper(example_journal ../docs/examples/journal.cpp troupe_node)
   add_test(NAME "example bank_node rejects bad input"
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/docs/bank_node_input.sh $<TARGET_FILE:example_bank_node>)
+  troupe_test_helper(example_auction_node ../docs/examples/auction_node.cpp troupe_node)
+  troupe_test_helper(example_auction_node_v2 ../docs/examples/auction_node.cpp troupe_node)
+  target_compile_definitions(example_auction_node_v2 PRIVATE AUCTION_V2)
+  troupe_test_helper(example_bank_conversion ../docs/examples/bank_conversion.cpp troupe_node)
+  add_test(NAME "examples auction_node and bank_conversion upgrade real nodes"
+    COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/docs/upgrades_test.py $<TARGET_FILE_DIR:example_auction_node>)
   add_test(NAME "example journal" COMMAND example_journal)
   add_test(NAME "example caf_client" COMMAND example_caf_client)
   list(APPEND caf_applications "example caf_client")

@@ -3,8 +3,7 @@
 
 #include "bank.hpp"
 
-#include <testkit/cluster/machine_chaos.hpp>
-#include <testkit/cluster/test_cluster.hpp>
+#include <troupe/testkit.hpp>
 
 #include <algorithm>
 #include <cstdio>

@@ -1,7 +1,7 @@
 #pragma once
-// A state machine: the accounts of a bank. bank.cpp tests it, and bank_node.cpp runs it.
+// A state machine with strings: the accounts of a bank. bank.cpp tests it, and bank_node.cpp runs it.
 
-#include <protocol/small_state_machine.hpp>
+#include <troupe/state_machine.hpp>
 
 #include <charconv>
 #include <cstdint>
@@ -36,6 +36,8 @@ class bank : public troupe::small_state_machine<bank> {
     balances_[std::string(cmd[cmd.size() - 2])] += amount;
     return "done";
   }
+
+  const auto& balances() const { return balances_; }
 
   /// Says what is wrong, unless the balances add up to the deposits.
   std::optional<std::string> audit() const {

@@ -7,7 +7,7 @@
 
 #include "bank_v2.hpp"
 
-#include <actors/node/node.hpp>
+#include <troupe/node.hpp>
 
 #include <iostream>
 #include <iterator>
@@ -113,8 +113,9 @@ std::string execute(troupe::node& node, const std::string& line) {
 }
 
 void restore(const troupe::node_options& options, const std::filesystem::path& source) {
-  const auto load = std::filesystem::is_directory(source) ? troupe::load_directory : troupe::load_backup;
-  troupe::restore(options, load(source, options.application, options.make_state));
+  troupe::restore(options, std::filesystem::is_directory(source)
+                               ? troupe::load_directory(source, options.application, options.make_state)
+                               : troupe::load_backup(source, options.application, options.make_state));
 }
 
 /// A real upgrade replaces the whole program. This one contains all versions, so that one file can show them.

@@ -2,7 +2,7 @@
 
 #include "journal.hpp"
 
-#include <actors/node/node.hpp>
+#include <troupe/node.hpp>
 
 #include <cstdio>
 #include <cstdlib>
@@ -11,34 +11,34 @@ void expect_ok(const troupe::reply& result) {
   if (result.outcome != troupe::outcome::ok)
     throw std::runtime_error(result.value);
 }
+template <class Reply>
+Reply expect_ok(std::expected<Reply, troupe::failure> result) {
+  if (!result)
+    throw std::runtime_error(result.error().message);
+  return *std::move(result);
+}
 
 /// No entry is applied while the function runs, so the watcher gets each line once.
-void watch(troupe::node& node, journal_watcher& watcher) {
-  const auto subscribe = [&](const troupe::state_machine& state, troupe::log_index) {
-    watcher.on_line = [](const std::string& line) { std::printf("new: %s\n", line.c_str()); };
-    watcher.on_all = [](const auto& lines) { std::printf("lines so far: %zu\n", lines.size()); };
-    watcher.on_all(dynamic_cast<const journal&>(state).lines());
+void watch(troupe::typed_node<journal>& node) {
+  const auto subscribe = [](const journal& state) {
+    state.watcher->on_line = [](const std::string& line) { std::printf("new: %s\n", line.c_str()); };
+    state.watcher->on_all = [](const auto& lines) { std::printf("lines so far: %zu\n", lines.size()); };
+    state.watcher->on_all(state.lines);
   };
   expect_ok(node.with_state(subscribe).get());
 }
 
 void run(const std::filesystem::path& directory) {
-  const std::map<std::string, std::string> members{
-      {"a", "127.0.0.1:7104"}, {"b", "127.0.0.1:7105"}, {"c", "127.0.0.1:7106"}};
-  std::map<std::string, std::shared_ptr<journal_watcher>> watchers;
-  std::map<std::string, troupe::node> nodes;
-  for (const auto& [name, address] : members) {
-    const auto watcher = watchers[name] = std::make_shared<journal_watcher>();
-    nodes.try_emplace(
-        name, troupe::node_options{.application = "journal",
-                                   .make_state = [watcher] { return std::make_unique<journal>(watcher); },
-                                   .name = name,
-                                   .initial_cluster = members,
-                                   .data = directory / name});
-  }
-  auto &a = nodes.at("a"), &b = nodes.at("b");
-  expect_ok(a.submit({"ADD", "hello"}).get());
-  watch(a, *watchers["a"]);
+  const auto options_of = [&](const std::string& name) {
+    return troupe::node_options{
+        .application = "journal",
+        .name = name,
+        .initial_cluster = {{"a", "127.0.0.1:7104"}, {"b", "127.0.0.1:7105"}, {"c", "127.0.0.1:7106"}},
+        .data = directory / name};
+  };
+  troupe::typed_node<journal> a(options_of("a")), b(options_of("b")), c(options_of("c"));
+  expect_ok(a.submit(add_line{"hello"}).get());
+  watch(a);
 
   expect_ok(a.transfer_leadership("a").get());
   const auto job = job_of("a", a.status()).value();
@@ -46,8 +46,8 @@ void run(const std::filesystem::path& directory) {
 
   expect_ok(b.transfer_leadership("b").get());
   expect_ok(b.submit(job_of("b", b.status()).value()).get());
-  expect_ok(a.submit({"COUNT"}).get()); // the watcher has then seen that line
-  std::printf("a repeats its job: %s\n", a.submit(job).get().value.c_str());
+  expect_ok(a.submit(count_lines{}).get()); // the watcher has then seen that line
+  std::printf("a repeats its job: %s\n", troupe::show(a.submit(job).get()).c_str());
 }
 
 int main() try {

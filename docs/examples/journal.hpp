@@ -2,8 +2,8 @@
 // A state machine with a job that only the leader does, and with a watcher. journal.cpp runs it, and
 // docs/operating-a-node.md explains it.
 
-#include <actors/node/types.hpp>
-#include <protocol/small_state_machine.hpp>
+#include <troupe/node.hpp>
+#include <troupe/state_machine.hpp>
 
 #include <optional>
 #include <vector>
@@ -14,51 +14,50 @@ struct journal_watcher {
   std::function<void(const std::vector<std::string>& lines)> on_all;
 };
 
-/// ADD line, ADD_AS_LEADER line term, COUNT.
-class journal : public troupe::small_state_machine<journal> {
- public:
-  /// @param watcher  one for all state machines of a node; it is no part of the replicated state
-  explicit journal(std::shared_ptr<journal_watcher> watcher) : watcher_(std::move(watcher)) {}
+struct add_line {
+  std::string line;
+  TROUPE_FIELDS("add_line", line);
+};
+struct add_as_leader {
+  std::string line;
+  std::uint64_t term = 0;
+  TROUPE_FIELDS("add_as_leader", line, term);
+};
+struct count_lines {
+  TROUPE_FIELDS("count_lines");
+};
 
-  bool is_read(const troupe::command& cmd) const override { return cmd[0] == "COUNT"; }
-  std::string read(const troupe::command&, troupe::wall_time) override {
-    return std::to_string(lines_.size());
-  }
-  std::string apply(const troupe::command& cmd, const troupe::apply_context& context) override {
-    const bool is_job = cmd[0] == "ADD_AS_LEADER" && cmd.size() == 3;
-    if (!is_job && (cmd[0] != "ADD" || cmd.size() != 2))
-      return "unknown command";
-    if (is_job && cmd[2] != std::to_string(context.term.value))
-      return "deposed";
-    lines_.emplace_back(cmd[1]);
-    if (watcher_->on_line)
-      watcher_->on_line(lines_.back());
-    return "added";
-  }
-  void on_snapshot_loaded(troupe::log_index) override {
-    if (watcher_->on_all)
-      watcher_->on_all(lines_);
-  }
-  const std::vector<std::string>& lines() const { return lines_; }
+enum class job_result { added, deposed };
+TROUPE_ENUM(job_result, added, deposed);
 
-  void save(std::string& out) const {
-    for (const auto& line : lines_)
-      troupe::write_text(out, line);
-  }
-  void load(troupe::snapshot_parser& in) {
-    lines_.clear();
-    while (in.has_input() && !in.stopped())
-      lines_.emplace_back(in.text());
-  }
+struct journal {
+  using commands = troupe::commands<add_line, add_as_leader, count_lines>;
+  std::vector<std::string> lines;
+  troupe::local<journal_watcher> watcher;
+  TROUPE_FIELDS("journal", lines, watcher);
 
- private:
-  std::vector<std::string> lines_;
-  std::shared_ptr<journal_watcher> watcher_;
+  void apply(const add_line& cmd) {
+    lines.push_back(cmd.line);
+    if (watcher->on_line)
+      watcher->on_line(cmd.line);
+  }
+  job_result apply(const add_as_leader& cmd, const troupe::apply_context& context) {
+    if (cmd.term != context.term.value)
+      return job_result::deposed;
+    apply(add_line{cmd.line});
+    return job_result::added;
+  }
+  std::uint64_t read(const count_lines&) const { return lines.size(); }
+
+  void on_snapshot_loaded(troupe::log_index) const {
+    if (watcher->on_all)
+      watcher->on_all(lines);
+  }
 };
 
 /// Returns the command of the leader's job, unless another node leads.
-inline std::optional<troupe::command> job_of(const std::string& name, const troupe::node_status& status) {
+inline std::optional<add_as_leader> job_of(const std::string& name, const troupe::node_status& status) {
   if (status.leader != name)
     return std::nullopt;
-  return troupe::command{"ADD_AS_LEADER", name + " leads", std::to_string(status.term)};
+  return add_as_leader{name + " leads", status.term};
 }

@@ -2,7 +2,7 @@
 //
 // Runs five replicas in this process on virtual time. The seed determines the whole run.
 
-#include <testkit/cluster/test_cluster.hpp>
+#include <troupe/testkit.hpp>
 
 #include <cstdio>
 

@@ -2,7 +2,7 @@
 // other three nodes elect a new leader. After the partition heals, the old leader's entry is overwritten, and
 // it passes the write on to the new leader. Every request is applied exactly once, and all nodes converge.
 
-#include <testkit/cluster/test_cluster.hpp>
+#include <troupe/testkit.hpp>
 
 #include <cstdio>
 

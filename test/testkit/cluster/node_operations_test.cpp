@@ -8,6 +8,7 @@
 #include "test/support/process.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 #include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/typed_fixture.hpp"
 
 #include <filesystem>
 
@@ -35,9 +36,17 @@ struct nodes : testkit::cluster_fixture<3> {
   temp_directory directory;
 };
 
-std::unique_ptr<state_machine> make_journal() {
-  return std::make_unique<journal>(std::make_shared<journal_watcher>());
-}
+constexpr auto make_journal = make_typed_machine<journal>;
+
+/// Reads the state in the sample of the first format of backups.
+struct last_text : small_state_machine<last_text> {
+  bool is_read(const command&) const override { return false; }
+  std::string read(const command&, wall_time) override { return {}; }
+  std::string apply(const command& cmd, const apply_context&) override { return text = cmd[0]; }
+  void save(std::string& out) const { write_text(out, text); }
+  void load(snapshot_parser& in) { text = in.text(); }
+  std::string text;
+};
 
 std::string get_from(state_machine& state, const std::string& key) { return state.read({"GET", key}, {}); }
 
@@ -436,7 +445,7 @@ TEST_CASE("node operations: after a power loss in a restore, no node starts unti
   const actors::node_identity identity{"test", "a", {{"a", "127.0.0.1:1"}}};
   const auto restore_into = [&](disk::file_system& files) {
     loaded_state loaded{make_journal(), 3, 7};
-    loaded.state->apply({"ADD", "line"}, {{}, {}, {}, {}});
+    loaded.state->apply(encode_command<journal>(add_line{"line"}), {{}, {}, {}, {}});
     actors::write_restored_directory(files, identity, make_journal, std::move(loaded),
                                      testkit::small_segments);
   };
@@ -462,7 +471,7 @@ TEST_CASE("node operations: after a power loss in a restore, no node starts unti
       restore_into(files);
     }
     const auto loaded = actors::load_stored_state(files, "test", make_journal);
-    CHECK((loaded.term == 3 && loaded.index == 7 && loaded.state->read({"COUNT"}, {}) == "1"));
+    CHECK((loaded.term == 3 && loaded.index == 7 && state_of<journal>(*loaded.state).lines.size() == 1));
     CHECK_THROWS_WITH(restore_into(files), doctest::Contains("a restore needs an empty directory"));
   }
   CHECK(refused > 20);
@@ -475,11 +484,12 @@ TEST_CASE("node operations: a backup of the first format is read, unless any byt
   const auto load = [](const std::string& contents, std::string_view application = "journal") {
     testkit::virtual_disk files(random_source(0, 0));
     files.open_new("file")->write(0, contents);
-    return actors::read_backup(*files.open("file"), "file", application, make_journal);
+    return actors::read_backup(*files.open("file"), "file", application,
+                               [] { return std::make_unique<last_text>(); });
   };
   const auto loaded = load(bytes);
   CHECK((loaded.term == 3 && loaded.index == 7 && loaded.time.ms == 9));
-  CHECK(dynamic_cast<journal&>(*loaded.state).lines() == std::vector<std::string>{"line"});
+  CHECK(dynamic_cast<last_text&>(*loaded.state).text == "line");
   CHECK_THROWS_WITH(load(bytes, "bank"), "file: belongs to the application journal, not bank");
   for (std::size_t n = 0; n < bytes.size(); ++n) {
     const auto* const error = n < 19 ? "file: is not the backup of a node" : "file: is truncated or damaged";
@@ -491,15 +501,16 @@ TEST_CASE("node operations: a backup of the first format is read, unless any byt
 }
 
 TEST_CASE("node operations: a watcher learns that a snapshot has replaced the state") {
-  const auto watcher = std::make_shared<journal_watcher>();
-  nodes cluster({.router = {.snapshot_after_bytes = 1'000},
-                 .make_state = [watcher] { return std::make_unique<journal>(watcher); }});
-  const auto late = cluster.follower();
+  testkit::typed_fixture<journal> cluster({.router = {.snapshot_after_bytes = 1'000}});
+  const auto leader = cluster.elect();
+  const auto late = leader == cluster.ids()[0] ? cluster.ids()[1] : cluster.ids()[0];
+  cluster.run_for(1s);
   cluster.isolate({late});
   cluster.run_for(10s);
   for (int line = 0; line < 300; ++line)
-    cluster.execute({"ADD", "line"});
+    REQUIRE(cluster.execute(add_line{"line"}));
   std::size_t lines = 0;
+  const auto& watcher = cluster.state(late).watcher;
   watcher->on_all = [&](const auto& all) { lines = all.size(); };
   watcher->on_line = [&](const auto&) { lines += lines > 0 ? 1 : 0; };
   cluster.heal();
@@ -515,7 +526,7 @@ TEST_CASE("node operations: the job of a deposed leader has no effect, in 1,000 
   std::size_t added = 0, deposed = 0;
   for (std::uint64_t seed = 1; seed <= 1'000; ++seed) {
     CAPTURE(seed);
-    testkit::test_cluster cluster({.seed = seed, .make_state = make_journal});
+    testkit::typed_cluster<journal> cluster({.seed = seed});
     random_source rng(seed, 0);
     std::map<term_number, replica_id> leaders;
     cluster.internals().on_step([&](replica_id id, const raft::effects& step) {
@@ -543,8 +554,11 @@ TEST_CASE("node operations: the job of a deposed leader has no effect, in 1,000 
     for (const auto& entry : cluster.internals().executed_log())
       if (const auto write = decode_request(*entry))
         if (const auto& job = *cluster.internals().find_request(write->id.mid); job.reply) {
-          ++(job.reply->value == "added" ? added : deposed);
-          REQUIRE((job.reply->value != "added" || leaders.at(entry->term) == job.last_target));
+          const bool is_added =
+              decode_reply<journal, add_as_leader>(job.command, testkit::reply_of(job).value()).value() ==
+              job_result::added;
+          ++(is_added ? added : deposed);
+          REQUIRE((!is_added || leaders.at(entry->term) == job.last_target));
         }
     REQUIRE(cluster.violations().empty());
   }
