@@ -24,6 +24,7 @@ void list_absent_values(const arranged_type& of, std::size_t layout, const std::
     if (of.what == kind::record) {
       out.text(path + '.' + field->name);
       out.text(schema_of(*field->of, field->absent_layout) + field->absent_data);
+      list_absent_values(*field->of, field->absent_layout, path + '.' + field->name, outer, out);
     }
   if (out.written() > max_schema_bytes)
     throw std::invalid_argument("the added fields of a command take more than 256 KiB");

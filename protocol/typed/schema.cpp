@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <bit>
-#include <set>
+#include <map>
 #include <utility>
 
 namespace troupe::typed {
@@ -90,25 +90,28 @@ std::string label_within(const type& described, std::size_t& budget) {
 
 class comparison {
  public:
-  void compare(const type& stored, const type& current, const std::string& path) {
-    if (!seen_.emplace(&stored, &current).second)
-      return;
+  /// Returns the number of paths to a name that both types have.
+  std::size_t compare(const type& stored, const type& current, const std::string& path) {
+    const auto [known, is_new] = shared_names_.try_emplace({&stored, &current});
+    auto& shared = known->second;
+    if (!is_new)
+      return shared;
     if (stored.what != current.what || stored.bytes != current.bytes || stored.number != current.number ||
         stored.divisor != current.divisor ||
         (!has_names(stored.what) && stored.parts.size() != current.parts.size())) {
       add(shown(path) + " is stored as " + label(stored) + ", but is now " + label(current));
-      return;
+      return 0;
     }
     const nesting level(depth_);
     if (has_names(stored.what))
-      compare_names(stored, current, path);
+      shared = compare_names(stored, current, path);
     else
       for (std::size_t i = 0; i < stored.parts.size(); ++i)
-        compare(*stored.parts[i].of, *current.parts[i].of, path);
+        shared += compare(*stored.parts[i].of, *current.parts[i].of, path);
+    return shared;
   }
 
   std::vector<std::string> found;
-  std::set<const part*> shared;
 
  private:
   static std::string shown(const std::string& path) { return quote(path, max_path_bytes); }
@@ -122,24 +125,24 @@ class comparison {
     return at != owner.parts.end() && at->name == name ? &*at : nullptr;
   }
 
-  void compare_names(const type& stored, const type& current, const std::string& path) {
+  std::size_t compare_names(const type& stored, const type& current, const std::string& path) {
     const std::string noun = stored.what == kind::record    ? "field "
                              : stored.what == kind::variant ? "alternative "
                                                             : "enumerator ";
     const auto path_of = [&](const part& member) { return path + '.' + std::string(member.name); };
     for (const auto& member : stored.parts)
-      if (find(current, member.name))
-        shared.insert(&member);
-      else if (found.size() < max_differences)
+      if (found.size() < max_differences && !find(current, member.name))
         add("the stored " + noun + shown(path_of(member)) + " is unknown to this program");
+    std::size_t shared = 0;
     for (const auto& member : current.parts)
       if (const auto* const old = find(stored, member.name); !old)
         add("the " + noun + shown(path_of(member)) + " is not stored, and is not declared as added");
-      else if (member.of)
-        compare(*old->of, *member.of, path_of(member));
+      else
+        shared += 1 + (member.of ? compare(*old->of, *member.of, path_of(member)) : 0);
+    return shared;
   }
 
-  std::set<std::pair<const type*, const type*>> seen_;
+  std::map<std::pair<const type*, const type*>, std::size_t> shared_names_;
   std::size_t depth_ = 0;
 };
 
@@ -199,9 +202,7 @@ std::vector<std::string> differences(const schema& stored, const schema& current
 }
 
 std::size_t shared_names(const schema& stored, const schema& current) {
-  comparison both;
-  both.compare(stored.root(), current.root(), "");
-  return both.shared.size();
+  return comparison().compare(stored.root(), current.root(), "");
 }
 
 } // namespace troupe::typed

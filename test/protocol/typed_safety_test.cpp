@@ -159,10 +159,24 @@ TEST_CASE("typed safety: a number without an enumerator survives another underly
   CHECK(read_as<byte_sized>(put_command(narrow{-1})).contains("-1 does not fit into its enum"));
 }
 
+template <int Absent>
+struct later {
+  int rate = Absent;
+  TROUPE_FIELDS("later", rate);
+  TROUPE_CHANGES(added(3, &later::rate, Absent));
+};
+template <int Absent>
+struct earlier {
+  later<Absent> inner;
+  TROUPE_FIELDS("earlier", inner);
+  TROUPE_CHANGES(added(2, &earlier::inner, {}));
+};
+
 TEST_CASE("typed safety: an omitted field is refused if its absent value has changed on any path") {
   using one = rated<int, 1>;
   CHECK(read_as<std::pair<one, rated<int, 9>>>(put_command(std::pair<one, one>{}))
             .contains(R"("put.value.1.rate" was omitted at another absent value)"));
+  CHECK(read_as<earlier<9>>(put_command(earlier<1>{})).contains(R"("put.value.inner.rate" was omitted)"));
   // These two have the same data.
   CHECK(read_as<rated<unsigned, 2>>(put_command(one{})).contains(R"("put.value.rate" was omitted)"));
 }
