@@ -27,12 +27,13 @@ target_compile_options(troupe_test_fixtures PRIVATE $<$<CONFIG:Release>:-O1>)
 # The Raft core, each actor in isolation, the disk log, and the course's protocol and simulator.
 troupe_test(test_units UNIT
   LIBRARIES troupe_test_fixtures troupe_test_property troupe_actors troupe_diagnosis troupe_trace troupe_rapidjson)
-troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp)
+troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp protocol/typed_changes_test.cpp)
 troupe_test_sources(test_units protocol
   protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp testkit/diagnosis/*.cpp)
 troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/node/*.cpp
   actors/raft_helpers/*.cpp actors/runtime/*.cpp actors/*.cpp
   testkit/cluster/misuse_test.cpp testkit/cluster/replica_test.cpp)
+target_sources(test_units PRIVATE golden/typed_test.cpp) # it needs TROUPE_TEST_DIR
 
 # The checkers, traces, and in-process clusters on virtual time.
 troupe_test(test_testkit
@@ -179,6 +180,7 @@ endif()
 troupe_fuzz(codec troupe_json)
 troupe_fuzz(snapshot troupe_state)
 troupe_fuzz(snapshot_file troupe_test_fixtures)
+troupe_fuzz(typed troupe_protocol)
 troupe_fuzz(replica troupe_actors)
 troupe_fuzz(history troupe_history troupe_transactions)
 
