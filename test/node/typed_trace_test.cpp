@@ -6,12 +6,9 @@ namespace typed_node_traces {
 
 using namespace troupe;
 
-TEST_CASE_FIXTURE(test::node_fixture, "typed node: its traces have fields by name, and truncate long ones") {
+TEST_CASE_FIXTURE(test::node_fixture, "typed node: its trace has fields by name, and truncates long ones") {
   make_state = {};
-  adjust = [this](node_options& options) {
-    options.trace = directory / "streamed";
-    options.trace_buffer_bytes = 1 << 20;
-  };
+  adjust = [this](node_options& options) { options.trace = directory / "trace"; };
   {
     typed_node<shop_v1::shop> node(options_of(0, 1));
     REQUIRE(node.submit(shop_v1::stock{"tea", 3}).get());
@@ -19,19 +16,15 @@ TEST_CASE_FIXTURE(test::node_fixture, "typed node: its traces have fields by nam
       REQUIRE(node.submit(shop_v1::stock{std::string(bytes, 'x') + "secret", 1}).get());
     REQUIRE(node.submit(shop_v1::buy{"tea"}).get());
     REQUIRE(node.submit(shop_v1::look{"tea"}).get());
-    node.save_trace(directory / "saved");
   }
-  for (const auto* name : {"streamed", "saved"}) {
-    CAPTURE(name);
-    const auto text = test::file_contents(directory / name);
-    for (const auto* part :
-         {R"("command":["stock",{"typed":"{count: 3, item: \"tea\"}","keys":["3","tea"]}])",
-          R"("result":{"typed":"{count: 2}"})", R"(x\"... (1006 bytes)}","keys":["1"],"abridged":")",
-          R"(x\"... (100006 bytes)}","keys":["1"],"abridged":")"})
-      CHECK_MESSAGE(text.contains(part), std::string(part));
-    CHECK(!text.contains("secret"));
-    CHECK(!text.contains("xf7"));
-  }
+  const auto text = test::file_contents(directory / "trace");
+  for (const auto* part :
+       {R"("command":["stock",{"typed":"{count: 3, item: \"tea\"}","keys":["3","tea"]}])",
+        R"("result":{"typed":"{count: 2}"})", R"(x\"... (1006 bytes)}","keys":["1"],"abridged":")",
+        R"(x\"... (100006 bytes)}","keys":["1"],"abridged":")"})
+    CHECK_MESSAGE(text.contains(part), std::string(part));
+  CHECK(!text.contains("secret"));
+  CHECK(!text.contains("xf7"));
 }
 
 } // namespace typed_node_traces

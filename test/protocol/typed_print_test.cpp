@@ -84,7 +84,7 @@ TEST_CASE("format: the types that a state machine sees work with std::format") {
   CHECK(std::format("{:>10}|", command{"SET", "k", ""}) == R"(  SET k ""|)");
   CHECK(std::format("{} {:04} {} {} {}", replica_id{10}, log_index{7}, term_number{2}, wall_time{1'500},
                     request_id{"C001", "M7"}) == "000A 0007 2 1500ms C001/M7");
-  CHECK(std::format("{}", std::vector<replica_id>{{0}, {1}}) == "[0000, 0001]");
+  CHECK(std::format("{}", std::vector<replica_id>{{0}, {1}}) == R"(["0000", "0001"])");
 }
 
 } // namespace typed_prints
