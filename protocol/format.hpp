@@ -35,7 +35,7 @@ struct std::formatter<troupe::request_id> : std::formatter<std::string_view> {
 };
 
 /// A `log_index` or a `term_number` is its number.
-template <class Tag>
+template <class Tag> // NOLINTNEXTLINE(bugprone-std-namespace-modification): it depends on our type
 struct std::formatter<troupe::strong_uint<Tag>> : std::formatter<std::uint64_t> {
   template <class Context>
   auto format(troupe::strong_uint<Tag> counter, Context& context) const {

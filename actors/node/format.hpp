@@ -52,5 +52,5 @@ template <>
 struct std::formatter<troupe::node_status> : troupe::formatting::by_text_of {};
 template <>
 struct std::formatter<troupe::state_comparison> : troupe::formatting::by_text_of {};
-template <class Reply>
+template <class Reply> // NOLINTNEXTLINE(bugprone-std-namespace-modification): it depends on our type
 struct std::formatter<std::expected<Reply, troupe::failure>> : troupe::formatting::by_text_of {};
