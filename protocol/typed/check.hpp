@@ -146,8 +146,11 @@ constexpr mistake check_type() {
     mistake found;
     list_members<T>([&]<class Member, class Class>(std::string_view name, Member Class::*) {
       if constexpr (!IsState || !is_local<Member>)
-        if (!found && (found = check_type<Member, false, T, Outer...>()) && found.field.empty())
-          found.field = name, found.owner = name_in_source<T>;
+        if (!found) {
+          found = check_type<Member, false, T, Outer...>();
+          if (found && found.field.empty())
+            found.field = name, found.owner = name_in_source<T>;
+        }
     });
     if (!found && !std::is_default_constructible_v<T>)
       return {"@ needs a default constructor, because Troupe loads into a new object", name_in_source<T>};

@@ -78,7 +78,6 @@ class decoder {
     }
     for (; count > 0; --count, first += of.bytes) {
       set_aside_ -= chosen.min_bytes;
-      after_item_ = in_.rest().size() - chosen.min_bytes;
       if (of.what == kind::record)
         read_record(chosen, first);
       else
@@ -150,8 +149,11 @@ class decoder {
       in_.number(0);
     for (const auto& field : chosen.steps) {
       field_ = field.part->name.empty() ? outer : field.part;
-      if (!read_plain(field.plain, value + field.position))
-        read_any(*field.of, value + field.position, 1);
+      if (read_plain(field.plain, value + field.position))
+        continue;
+      set_aside_ += field.later_bytes;
+      read_any(*field.of, value + field.position, 1);
+      set_aside_ -= field.later_bytes;
     }
     field_ = outer;
     for (const auto* field : chosen.omitted)
@@ -166,7 +168,7 @@ class decoder {
     else if (of.what == kind::enumeration)
       read_enumerator(of, value);
     else if (of.what == kind::array && of.source->number > 0)
-      read(*of.parts[0].of, value, of.source->number);
+      read_array(of, value);
     else if (of.what == kind::array || of.what == kind::nothing)
       in_.number(0);
     else if (of.what == kind::converted)
@@ -205,16 +207,16 @@ class decoder {
   void read_container(const arranged_type& of, char* value) {
     const nesting level(depth_);
     const auto count = in_.number();
-    const auto after_item = after_item_;
-    const auto rest_of_item = in_.rest().size() - std::min(after_item, in_.rest().size());
-    set_aside_ += rest_of_item;
     set_aside_for(of, count);
     build(of, value, count);
-    set_aside_ -= rest_of_item;
-    after_item_ = after_item;
   }
 
-  /// Refuses a count that the input cannot fill, besides the items that the outer containers still lack.
+  void read_array(const arranged_type& of, char* value) {
+    set_aside_ += of.layouts[layout_].min_bytes;
+    read_items(*of.parts[0].of, value, of.source->number);
+  }
+
+  /// Refuses a count that the input cannot fill, besides all that the outer values still lack.
   void set_aside_for(const arranged_type& of, std::size_t count) {
     std::size_t item_bytes = 0;
     for (const auto& item : of.parts)
@@ -249,8 +251,7 @@ class decoder {
   std::size_t layout_;
   byte_reader in_;
   std::size_t depth_ = 0;
-  std::size_t set_aside_ = 0;         ///< the least input for the items that have been counted, but not read
-  std::size_t after_item_ = SIZE_MAX; ///< the most input that can remain after the current item
+  std::size_t set_aside_ = 0; ///< the least input for the fields and items that exist, but are not read yet
   const arranged_part* field_ = nullptr; ///< the innermost one that is being read
 };
 

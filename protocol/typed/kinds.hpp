@@ -56,7 +56,7 @@ consteval auto classify() {
   else if constexpr (std::is_void_v<T> || std::is_same_v<T, std::monostate>)
     return is_a<kind::nothing>{};
   else if constexpr (std::is_const_v<T> || std::is_volatile_v<T>)
-    return is_unsupported{};
+    return is_unsupported{}; // NOLINT(bugprone-branch-clone): the order of the conditions matters
   else if constexpr (std::is_same_v<T, bool>)
     return is_a<kind::boolean>{};
   else if constexpr (std::is_same_v<T, char> || std::is_same_v<T, std::byte>)

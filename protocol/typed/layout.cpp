@@ -4,6 +4,7 @@
 #include "protocol/typed/schema.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <stdexcept>
 
@@ -12,8 +13,9 @@ namespace troupe::typed {
 namespace {
 
 /// Skips the types that are stored as another.
-const type& stored_type(const type& described) {
-  return described.what == kind::converted ? stored_type(*described.parts[0].of) : described;
+template <class Type>
+const Type* stored_type(const Type* of) {
+  return of->what == kind::converted ? stored_type(of->parts[0].of) : of;
 }
 
 shortcut shortcut_for(const type& described) {
@@ -65,17 +67,12 @@ bool has_order_of_source(const arranged_type& key, std::size_t layout) {
   });
 }
 
-/// Skips the types that are stored as another.
-const arranged_type& stored_type(const arranged_type& of) {
-  return of.what == kind::converted ? stored_type(*of.parts[0].of) : of;
-}
-
 class schema_writer {
  public:
   schema_writer(const arranged_type& root, std::size_t layout) : layout_(layout) { find_equal_types(root); }
 
   void write(const arranged_type& described, byte_writer& out) {
-    const auto& of = stored_type(described);
+    const auto& of = *stored_type(&described);
     const auto [known, is_new] = numbers_.try_emplace(classes_[&of], count_);
     if (!is_new) {
       out.byte(type_reference);
@@ -117,7 +114,7 @@ class schema_writer {
       std::map<const arranged_type*, std::size_t> divided;
       for (const auto* of : all) {
         byte_writer look;
-        write_one(stored_type(*of), look, [&](const arranged_type& inner) { look.number(classes_[&inner]); });
+        write_one(*stored_type(of), look, [&](const arranged_type& inner) { look.number(classes_[&inner]); });
         divided[of] = looks.try_emplace(std::move(look).finish(), looks.size()).first->second;
       }
       classes_ = std::move(divided);
@@ -174,6 +171,8 @@ layouts::layouts(const type& root, bool is_command) {
     check_keys(layout);
     for (auto& each : types_) {
       each.layouts[layout].min_bytes = min_bytes_of(each, layout);
+      for (std::size_t sum = 0; auto& field : each.layouts[layout].steps | std::views::reverse)
+        field.later_bytes = std::exchange(sum, sum + min_bytes_of(*field.of, layout));
       each.layouts[layout].sorts_items = (each.what == kind::set || each.what == kind::map) &&
                                          has_order_of_source(*each.parts[0].of, layout);
     }
@@ -207,7 +206,7 @@ arranged_type& layouts::arrange(const type& source, std::map<const type*, arrang
     result.parts.push_back({.name = is_alternative ? label(*member.of) : std::string(member.name),
                             .of = member.of ? &arrange(*member.of, known, is_command) : nullptr,
                             .position = member.position,
-                            .since = is_alternative ? stored_type(*member.of).since : member.since,
+                            .since = is_alternative ? stored_type(member.of)->since : member.since,
                             .until = is_command ? never : member.until,
                             .absent = member.absent});
     versions_.insert(versions_.end(), {result.parts.back().since, result.parts.back().until});

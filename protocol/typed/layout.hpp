@@ -35,6 +35,7 @@ struct arranged_type {
     std::uint64_t position;
     const arranged_type* of;
     const arranged_part* part;
+    std::size_t later_bytes = 0; ///< the least that the steps after this one take
   };
   /// What one layout stores of the type.
   struct selection {

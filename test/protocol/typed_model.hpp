@@ -34,7 +34,7 @@ struct member;
 struct shape {
   kind what = kind::nothing;
   std::size_t bytes = 0; ///< of an integer or an enum
-  std::vector<member> members{};
+  std::vector<member> members;
   bool operator==(const shape&) const = default;
 };
 struct member {

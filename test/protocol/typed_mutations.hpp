@@ -46,7 +46,8 @@ class mutator {
   explicit mutator(std::uint64_t seed) : rng(seed, 0) {}
 
   shape random_shape(kind what, int depth) {
-    shape made{what};
+    shape made;
+    made.what = what;
     const auto add_unnamed = [&](shape of) {
       made.members.push_back({.id = std::ssize(made.members), .of = std::move(of)});
     };
