@@ -20,6 +20,8 @@
 ///
 /// `fields` is a template so that only the code that encodes a struct has to compile it.
 #define TROUPE_FIELDS(name, ...)                                                                             \
+  static_assert(std::string_view(#name).find_first_of("\":(") != std::string_view::npos,                     \
+                "troupe: the first argument of TROUPE_FIELDS is the name of the struct, in quotes");         \
   template <class Self, class Visit>                                                                         \
   static constexpr void fields([[maybe_unused]] Visit&& visit) {                                             \
     TROUPE_FOR_EACH(TROUPE_VISIT_FIELD, __VA_ARGS__)                                                         \

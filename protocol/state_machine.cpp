@@ -4,6 +4,12 @@
 
 namespace troupe {
 
+const std::type_info& class_of(const state_machine& machine) {
+  // The vtable then has a null pointer. Without volatile, the compiler would drop the test for that.
+  const std::type_info* const volatile found = &typeid(machine);
+  return found ? *found : typeid(void);
+}
+
 std::uint64_t checksum(snapshot_writer& snapshot) {
   stable_hasher hasher;
   std::string chunk;

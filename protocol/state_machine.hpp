@@ -12,8 +12,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <typeinfo>
 
 namespace troupe {
+
+namespace typed {
+class basic_machine;
+}
 
 /// Serializes a point-in-time view of a state in chunks, to avoid long pauses. Equal states must produce
 /// identical chunks. The bytes may be arbitrary.
@@ -90,7 +95,14 @@ class state_machine : public snapshottable {
   /// Describes a recent entry that `apply` could not read, or returns "". A node adds it to its report of
   /// differing replies.
   virtual std::string unreadable_entry() const { return {}; }
+
+  /// Returns this object if it is a `typed_machine`, also in a program that is compiled with -fno-rtti.
+  virtual const typed::basic_machine* as_typed() const { return nullptr; }
 };
+
+/// Returns the class of a state machine, or `void` if that was compiled with -fno-rtti. `typeid` and
+/// `dynamic_cast` would crash on such an object.
+const std::type_info& class_of(const state_machine& machine);
 
 /// The size of the chunks that `checksum` passes to `stable_hasher::add`.
 inline constexpr std::size_t checksum_chunk_bytes = 64 << 10;

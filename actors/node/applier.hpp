@@ -162,7 +162,8 @@ class applier : public actor_base<applier_actor, node_handles> {
   std::size_t held_read_bytes_ = 0;
 
   std::optional<offered_snapshot> offered_;
-  log_index snapshot_write_; ///< the last write in the last snapshot that this node has begun
+  log_index snapshot_write_;           ///< the last write in the last snapshot that this node has begun
+  std::uint32_t snapshot_version_ = 0; ///< of a typed state, in the last snapshot that was begun or loaded
   bool load_returns_credit_ = false;
   bool is_load_from_leader_ = false;
   log_index wanted_snapshot_;

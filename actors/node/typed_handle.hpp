@@ -45,19 +45,19 @@ class [[nodiscard]] typed_request {
   /// For an event-based actor, which handles other messages meanwhile.
   template <class Callback>
   void then(Callback on_result) && {
-    std::apply([&](auto... handlers) { std::move(response_).then(handlers...); },
+    std::apply([&](auto... handlers) { std::move(response_).then(std::move(handlers)...); },
                handlers(std::move(on_result)));
   }
   /// For an event-based actor, which handles nothing else meanwhile.
   template <class Callback>
   void await(Callback on_result) && {
-    std::apply([&](auto... handlers) { std::move(response_).await(handlers...); },
+    std::apply([&](auto... handlers) { std::move(response_).await(std::move(handlers)...); },
                handlers(std::move(on_result)));
   }
   /// For a blocking actor, such as `caf::scoped_actor`. Waits for the result.
   result_of<State, Command> get() && {
     result_of<State, Command> result;
-    std::apply([&](auto... handlers) { std::move(response_).receive(handlers...); },
+    std::apply([&](auto... handlers) { std::move(response_).receive(std::move(handlers)...); },
                handlers([&](result_of<State, Command> received) { result = std::move(received); }));
     return result;
   }

@@ -20,9 +20,9 @@ TEST_CASE("a bid survives the leader") {
 }
 
 TEST_CASE_FIXTURE(troupe::testkit::typed_fixture<auction>, "a late bid is refused") {
-  REQUIRE(execute(offer{"vase", 1}));
-  run_for(61s);
-  CHECK(execute(bid{"vase", "ann", 30}) == verdict::closed);
+  REQUIRE(cluster.execute(offer{"vase", 1}));
+  cluster.run_for(61s);
+  CHECK(cluster.execute(bid{"vase", "ann", 30}) == verdict::closed);
 }
 
 TEST_CASE("the bids rise under random faults") {

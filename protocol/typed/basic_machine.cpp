@@ -160,7 +160,7 @@ void basic_machine::load_snapshot(raft::snapshot_reader& parsed) {
 }
 
 const basic_machine* basic_machine::running(const state_machine& machine, const program& wanted) {
-  const auto* const typed = dynamic_cast<const basic_machine*>(&machine);
+  const auto* const typed = machine.as_typed();
   return typed && typed->program_ == &wanted ? typed : nullptr;
 }
 

@@ -12,11 +12,15 @@ class basic_machine : public state_machine {
   std::string apply(const command& cmd, const apply_context& context) final;
   std::string read(const command& cmd, wall_time now) final;
   std::string unreadable_entry() const final;
+  const basic_machine* as_typed() const final { return this; }
 
   std::unique_ptr<snapshot_writer> take_snapshot() final;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const final;
   void load_snapshot(raft::snapshot_reader& parsed) final;
 
+  const program& described() const { return *program_; }
+  /// The version of the last write, for which a snapshot is encoded.
+  std::uint32_t version() const { return version_; }
   /// Makes the changes that the versions up to this one declare, as the first write of a version does.
   void upgrade_to(std::uint32_t version);
   /// Returns the machine, or null if it runs another program or is not typed.
@@ -41,7 +45,7 @@ class basic_machine : public state_machine {
   void load(std::string_view snapshot);
 
   const program* program_;
-  std::uint32_t version_; ///< of the last write
+  std::uint32_t version_;
   /// Whether the fields of later versions may differ from their absent values.
   bool has_touched_later_fields_ = true;
   std::string last_unreadable_, last_too_new_;

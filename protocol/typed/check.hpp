@@ -89,12 +89,13 @@ constexpr std::string_view why_unsupported() {
     return "@ cannot be stored. Use std::array";
   if (std::is_enum_v<T>)
     return "@ needs a list of its enumerators. Write TROUPE_ENUM(@, first, second, ...); in its namespace";
+  if (requires { typename T::clock; })
+    return "@ means another time on each node. Use troupe::wall_time, as in context.time";
   if (requires(T view) { view.remove_prefix(0); })
     return "@ does not own its bytes. Use std::string";
   if (std::is_class_v<T> && !name_in_source<T>().starts_with("std::"))
     return "@ needs a list of its fields. Add a public TROUPE_FIELDS(\"name\", first, second, ...); to it, "
-           "or "
-           "specialize troupe::stored_as";
+           "or specialize troupe::stored_as";
   return "@ cannot be stored. Use another type, specialize troupe::stored_as, or wrap a member of the state "
          "that is not replicated in troupe::local";
 }

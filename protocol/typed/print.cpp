@@ -133,7 +133,8 @@ class printer {
       add(unit_of(of));
     } else if (of.what == kind::enumeration) {
       const auto index = in_.number(of.parts.size());
-      add_word(index < of.parts.size() ? printable(of.parts[index].name) : std::to_string(in_.number()));
+      add_word(index < of.parts.size() ? printable(of.parts[index].name)
+                                       : std::to_string(static_cast<std::int64_t>(in_.number())));
     } else {
       in_.number(0);
       add("ok");

@@ -132,7 +132,8 @@ class comparison {
     const auto path_of = [&](const part& member) { return path + '.' + std::string(member.name); };
     for (const auto& member : stored.parts)
       if (found.size() < max_differences && !find(current, member.name))
-        add("the stored " + noun + shown(path_of(member)) + " is unknown to this program");
+        add("the stored " + noun + shown(path_of(member)) +
+            " is unknown to this program, and is not declared as renamed");
     std::size_t shared = 0;
     for (const auto& member : current.parts)
       if (const auto* const old = find(stored, member.name); !old)

@@ -120,19 +120,19 @@ TEST_CASE_FIXTURE(counters, "forgets") {
 TEST_CASE_FIXTURE(counters, "crashes") { execute({"ABORT", "now\x80"}); }
 
 TEST_CASE_FIXTURE(testkit::typed_fixture<shop_v2::shop>, "shop") {
-  REQUIRE(execute(shop_v2::fill{.price = 1, .count = 1, .name = "tea"})); // that price is omitted
-  REQUIRE(execute(shop_v2::fill{.count = 2, .name = "<b>\"jam\""}));
-  REQUIRE(execute(shop_v2::buy{"tea"}));
-  REQUIRE(execute(shop_v2::buy{"tea"}));
-  REQUIRE(execute(shop_v2::look{"milk"}));
+  REQUIRE(cluster.execute(shop_v2::fill{.price = 1, .count = 1, .name = "tea"})); // that price is omitted
+  REQUIRE(cluster.execute(shop_v2::fill{.count = 2, .name = "<b>\"jam\""}));
+  REQUIRE(cluster.execute(shop_v2::buy{"tea"}));
+  REQUIRE(cluster.execute(shop_v2::buy{"tea"}));
+  REQUIRE(cluster.execute(shop_v2::look{"milk"}));
 }
 
 TEST_CASE_FIXTURE(testkit::typed_fixture<board>, "board") {
-  REQUIRE(execute(post{std::string(100'000, 'x'), 77, "news"}));
+  REQUIRE(cluster.execute(post{std::string(100'000, 'x'), 77, "news"}));
 }
 
 TEST_CASE_FIXTURE(testkit::typed_fixture<board>, "board crashes") {
-  REQUIRE(execute(post{"now", 1, "abort"}));
+  REQUIRE(cluster.execute(post{"now", 1, "abort"}));
 }
 
 TEST_CASE("documents as values") {

@@ -84,21 +84,21 @@ struct counter {
 TEST_CASE_FIXTURE(
     shops, "typed node: an undeclared change stops the node with the field's name, and loses nothing") {
   using first = counter<int, int>;
-  REQUIRE(start<first>(0, 1)->submit(first::add{5}).get());
+  {
+    const auto node = start<first>(0, 1);
+    REQUIRE(node->submit(first::add{2}).get());
+    REQUIRE(test::eventually([&] { return node->status().snapshot_index > 0; }));
+    REQUIRE(node->submit(first::add{3}).get());
+  }
   const std::string cause = R"("add.amount" is stored as int32, but is now int64)";
   const auto in_log = reason_for_stop<counter<long, int>>(0, 1);
   CHECK_MESSAGE(in_log.contains(cause), in_log);
   const auto loaded = load_directory<counter<long, int>>(directory / "a", "test");
   CHECK_MESSAGE(loaded.problem.contains(cause), loaded.problem);
 
-  {
-    const auto node = start<first>(0, 1);
-    REQUIRE(node->submit(first::add{1}).get());
-    REQUIRE(node->snapshot().get().outcome == outcome::ok);
-  }
   const auto in_snapshot = reason_for_stop<counter<int, long>>(0, 1);
   CHECK_MESSAGE(in_snapshot.contains(R"("counter.total" is stored as int32, but is now int64)"), in_snapshot);
-  CHECK(load_directory<first>(directory / "a", "test")->total == 6);
+  CHECK(load_directory<first>(directory / "a", "test")->total == 5);
 }
 
 TEST_CASE_FIXTURE(shops, "typed node: a class with strings moves to the typed form by a restore") {

@@ -1,4 +1,6 @@
 // Smoke test for the installed package: a leader failover in an in-process cluster, and a chaos run.
+#include "counter.hpp"
+
 #include <testkit/cluster/test_cluster.hpp> // a header's own path works too
 #include <troupe/testkit.hpp>
 
@@ -21,5 +23,7 @@ int main() {
                                                          return troupe::command{"APPEND", "k", "\xff"};
                                                        },
                                                    .runs = 1});
-  return value == "v" && !failure && cluster.verify().empty() ? 0 : 1;
+  const auto typed_failure = troupe::testkit::run_chaos<counter>(
+      {.runs = 1, .invariant = [](const counter&) { return std::optional<std::string>(); }});
+  return value == "v" && !typed_failure && !failure && cluster.verify().empty() ? 0 : 1;
 }

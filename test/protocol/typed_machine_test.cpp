@@ -83,7 +83,10 @@ TEST_CASE_FIXTURE(both_programs,
   CHECK(next.save() == from_snapshot.save());
   CHECK(from_snapshot.load(next.save()) == "loaded");
   CHECK(from_snapshot.reply(v2::takings{}) == "(3, 101)");
-  CHECK(old.load(next.save()).starts_with(R"(the stored field "shop.income" is unknown to this program; )"));
+  CHECK(
+      old.load(next.save())
+          .starts_with(
+              R"(the stored field "shop.income" is unknown to this program, and is not declared as renamed; )"));
 }
 
 TEST_CASE_FIXTURE(both_programs,

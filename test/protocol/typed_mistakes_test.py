@@ -56,6 +56,8 @@ MISTAKES = [
     (member("std::vector<std::unique_ptr<int>> x"), CHAOS, "points to memory"),
     (member("std::unordered_map<int, int> x"), NODE, "Use std::map or std::set"),
     (member("std::string_view x"), NODE, "Use std::string"),
+    (member("std::chrono::steady_clock::time_point x"), NODE, "Use troupe::wall_time"),
+    ("constexpr char x[1]{}; struct put { int y; TROUPE_FIELDS(x, y); };", "", "the name of the struct, in quotes"),
     (member("const int x = 1"), NODE, "Remove the const"),
     (member("int x[3]"), NODE, "Use std::array"),
     (member("std::queue<int> x"), NODE, "cannot be stored. Use another type"),

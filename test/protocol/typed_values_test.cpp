@@ -100,6 +100,7 @@ TEST_CASE("typed values: numbers, strings and enums come back, and are shown") {
   check_value("a\0\"\xff"s, R"("a\x00\"\xff")", "longer than the value, and than a short string"s);
   check_value(colour::red, "red");
   check_value(static_cast<colour>(9), "9");
+  check_value(static_cast<colour>(-1), "-1");
   check_value(-1500ms, "-1500ms");
   check_value(wall_time{-3}, "-3");
   check_value(log_index{7}, "7");
@@ -155,7 +156,7 @@ TEST_CASE("typed values: another type is refused, even if the value would fit") 
   CHECK(error_of<std::set<int>>(encoded(std::vector{1})) ==
         R"("value" is stored as list<int32>, but is now set<int32>)");
   CHECK(error_of<point>(encoded(named_point{})) ==
-        R"(the stored field "value.name" is unknown to this program)");
+        R"(the stored field "value.name" is unknown to this program, and is not declared as renamed)");
 }
 
 TEST_CASE("typed values: damage is refused with its cause") {

@@ -2,6 +2,7 @@
 
 #include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
+#include "protocol/typed/basic_machine.hpp"
 #include "protocol/typed/print.hpp"
 #include "testkit/check/history/from_command.hpp"
 #include "testkit/cluster/throwing_store.hpp"
@@ -96,12 +97,11 @@ void networked_cluster::disconnect() {
 }
 
 bool networked_cluster::throws_on_purpose() const {
-  return dynamic_cast<throwing_store*>(initial_state_.get()) != nullptr;
+  return initial_state_ && class_of(*initial_state_) == typeid(throwing_store);
 }
 
 bool networked_cluster::has_custom_state() const {
-  const auto& machine = *initial_state_;
-  return typeid(machine) != typeid(actors::key_value_store) && !throws_on_purpose();
+  return class_of(*initial_state_) != typeid(actors::key_value_store) && !throws_on_purpose();
 }
 
 // ---- clients
@@ -197,6 +197,8 @@ history::operations networked_cluster::history() const {
       history::record_reply(*operation, tracked.replied_at->since_start.count(), tracked.reply->value);
     result.push_back(std::move(*operation));
   }
+  if (class_of(*initial_state_) == typeid(void))
+    return result;
   if (auto* const initial = dynamic_cast<actors::key_value_store*>(initial_state_.get()))
     history::add_initial_puts(result, "make_state", [&](const std::string& key) {
       return initial->read({"GET", key}, {});
@@ -277,7 +279,9 @@ std::vector<std::string> networked_cluster::check_replay(const replay::recorded_
 std::optional<std::string> networked_cluster::find_broken_invariant(const replay::recorded_run& run,
                                                                     request_id& current) const {
   const auto machine = run.make_state();
-  if (const auto& given = *machine, &known = *initial_state_; typeid(given) != typeid(known))
+  const auto* const typed = initial_state_->as_typed();
+  if (class_of(*machine) != class_of(*initial_state_) ||
+      (typed && !typed::basic_machine::running(*machine, typed->described())))
     return std::nullopt;
   if (const auto error = invariant_(*machine))
     return "custom invariant: in the initial state: " + *error;

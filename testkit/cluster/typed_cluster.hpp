@@ -2,9 +2,9 @@
 // A `test_cluster` whose state machine is a struct. See docs/library.md.
 //
 //   troupe::testkit::typed_cluster<counter> cluster;
-//   cluster.execute(add{5});
+//   const auto added = cluster.execute(add{5});
 //   cluster.crash_leader();
-//   assert(cluster.execute(get{}) == 5);
+//   assert(added && cluster.execute(get{}) == 5);
 
 #include "troupe/actors/node/typed_result.hpp"
 #include "troupe/testkit/cluster/test_cluster.hpp"

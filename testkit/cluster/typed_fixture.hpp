@@ -2,9 +2,9 @@
 // The doctest fixture for a struct:
 //
 //   TEST_CASE_FIXTURE(troupe::testkit::typed_fixture<counter>, "a total survives its leader") {
-//     execute(add{5});
-//     crash_leader();
-//     CHECK(execute(get{}) == 5);
+//     REQUIRE(cluster.execute(add{5}));
+//     cluster.crash_leader();
+//     CHECK(cluster.execute(get{}) == 5);
 //   }
 
 #include "troupe/testkit/cluster/doctest_fixture.hpp"
@@ -13,8 +13,14 @@
 
 namespace troupe::testkit {
 
-/// A `typed_cluster` that verifies itself, like `cluster_fixture`.
+/// Has a `typed_cluster` that verifies itself, like `cluster_fixture`. That is a member, because the
+/// functions of a base class would hide the commands that have their names, such as `get`.
 template <class State, std::size_t Replicas = 3, std::uint64_t Seed = 1>
-using typed_fixture = cluster_fixture<Replicas, Seed, typed_cluster<State>>;
+struct typed_fixture {
+  typed_fixture() = default;
+  explicit typed_fixture(cluster_options options) : cluster(std::move(options)) {}
+
+  cluster_fixture<Replicas, Seed, typed_cluster<State>> cluster;
+};
 
 } // namespace troupe::testkit

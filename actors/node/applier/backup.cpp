@@ -130,8 +130,9 @@ loaded_state read_backup(const disk::file& file, const std::string& path, std::s
   const auto explain = [&](std::string_view reason) {
     return fmt::format("{}: the state machine cannot load it: {}. It needs {}, to load the state at index {}",
                        path, reason,
-                       loaded.version > 1 ? fmt::format("a program of version {} or later", loaded.version)
-                                          : "the program that has written it",
+                       loaded.version > 1 && !(loaded.state && loaded.state->as_typed())
+                           ? fmt::format("a program of version {} or later", loaded.version)
+                           : "the program that has written it",
                        loaded.index);
   };
   loaded.state = make_state();

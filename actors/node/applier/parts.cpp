@@ -3,6 +3,7 @@
 #include "actors/node/applier.hpp"
 #include "actors/node/applier/state_calls.hpp"
 #include "actors/node/problems.hpp"
+#include "protocol/typed/basic_machine.hpp"
 
 #include <fmt/format.h>
 
@@ -12,6 +13,12 @@ namespace {
 
 /// A log that lacks room is compacted once it has this part of its usual length.
 constexpr double early_snapshot_backlog = 0.25;
+
+/// Returns 0 for a state that is not typed.
+std::uint32_t typed_version(const state_machine& machine) {
+  const auto* const typed = machine.as_typed();
+  return typed ? typed->version() : 0;
+}
 
 /// Loads a snapshot into a second state machine, before it replaces the log.
 struct load_verifier final : raft::snapshot_reader {
@@ -91,6 +98,7 @@ void applier::on_snapshot_loaded() {
   host_.log(log_level::info, fmt::format("loaded a snapshot up to index {}", progress_.applied().value));
   first_entry_since_ = now();
   has_new_members_ = true;
+  snapshot_version_ = typed_version(state_->inner());
   replay_.on_snapshot(progress_.applied(), state_->replies().hashes(), is_load_from_leader_);
   quorum_.on_snapshot(state_->replies().hashes());
   quorum_.on_members(state_->members());
@@ -116,6 +124,9 @@ snapshot_options applier::with_verifier(snapshot_options options) const {
 
 /// A log that is stalled takes no further entries, which would make a snapshot due. A snapshot that is taken
 /// on request or for a lack of room keeps no entries for lagging followers.
+///
+/// A typed state is saved after the first write of each version. Only a snapshot has its types and its
+/// initial values, so without one, a later program could change those unnoticed.
 void applier::begin_snapshot_if_due() {
   if (actors_->is_stopping || progress_.is_snapshotting() || progress_.loading() ||
       progress_.applied() == progress_.last_snapshot().index || !replay_.allows_snapshot(progress_.applied()))
@@ -125,14 +136,19 @@ void applier::begin_snapshot_if_due() {
   const bool lacks_room =
       room_ != room_level::ample && progress_.snapshot_backlog() >= early_snapshot_backlog;
   const bool is_stuck = room_ == room_level::stalled && entries_.empty() && !has_snapshot_failed_;
+  const auto last_write = state_->replies().hashes().last_write;
   saving_state(progress_.applied(), [&] {
     if (is_wanted || lacks_room || is_stuck || (snapshot_retry_at_ != never && now() >= snapshot_retry_at_))
       progress_.begin_snapshot(0);
+    else if (typed_version(state_->inner()) > snapshot_version_ && last_write != log_index{})
+      progress_.begin_snapshot();
     else
       progress_.maybe_begin_snapshot();
   });
-  if (progress_.is_snapshotting())
-    snapshot_write_ = state_->replies().hashes().last_write;
+  if (progress_.is_snapshotting()) {
+    snapshot_write_ = last_write;
+    snapshot_version_ = typed_version(state_->inner());
+  }
 }
 
 /// The answer to a deletion begins the next attempt.

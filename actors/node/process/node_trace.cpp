@@ -61,7 +61,7 @@ node_trace::node_trace(const checked_options& options, std::size_t buffer_bytes,
                   AT_EACCESS) != 0)
     throw std::system_error(errno, std::generic_category(), "cannot create the trace " + options.trace_path);
   // The tools replay the log on an empty key-value store, unless the trace says that they cannot.
-  if (typeid(machine) != typeid(key_value_store))
+  if (class_of(machine) != typeid(key_value_store))
     machine_note_ = "custom";
   else if (serialize(machine) != serialize(*make_key_value_store()))
     machine_note_ = "has initial keys";

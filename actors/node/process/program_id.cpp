@@ -40,9 +40,10 @@ std::optional<std::uint64_t> program_id(std::string_view name, std::uint32_t ver
   if (!name.empty())
     return stable_hash(name, version);
   static const auto executable = hash_executable();
-  if (!executable || is_in_shared_library(&typeid(state)))
+  const auto& type = class_of(state);
+  if (!executable || type == typeid(void) || is_in_shared_library(&type))
     return std::nullopt;
-  return stable_hash(typeid(state).name(), *executable + version);
+  return stable_hash(type.name(), *executable + version);
 }
 
 } // namespace troupe::actors

@@ -501,7 +501,8 @@ TEST_CASE("node operations: a backup of the first format is read, unless any byt
 }
 
 TEST_CASE("node operations: a watcher learns that a snapshot has replaced the state") {
-  testkit::typed_fixture<journal> cluster({.router = {.snapshot_after_bytes = 1'000}});
+  testkit::cluster_fixture<3, 1, testkit::typed_cluster<journal>> cluster(
+      {.router = {.snapshot_after_bytes = 1'000}});
   const auto leader = cluster.elect();
   const auto late = leader == cluster.ids()[0] ? cluster.ids()[1] : cluster.ids()[0];
   cluster.run_for(1s);

@@ -15,21 +15,21 @@ namespace v2 = shop_v2;
 
 TEST_CASE_FIXTURE(typed_fixture<v1::shop>,
                   "typed cluster: commands have typed results, through the loss of the leader") {
-  CHECK(execute(v1::stock{"tea", 1}));
-  crash_leader();
-  CHECK(execute(v1::buy{"tea"}).value().value().count == 0);
-  CHECK(execute(v1::buy{"tea"}).value().error() == v1::refusal::sold_out);
-  CHECK(state(elect()).sold == 1);
+  CHECK(cluster.execute(v1::stock{"tea", 1}));
+  cluster.crash_leader();
+  CHECK(cluster.execute(v1::buy{"tea"}).value().value().count == 0);
+  CHECK(cluster.execute(v1::buy{"tea"}).value().error() == v1::refusal::sold_out);
+  CHECK(cluster.state(cluster.elect()).sold == 1);
 
-  CHECK(read_stale(elect(), v1::look{"tea"}).value().count == 0);
-  const auto pending = submit(v1::look{"tea"});
-  CHECK(!result(pending));
-  run_for(1s);
-  CHECK(doctest::toString(result(pending).value()) == "{count: 0}");
+  CHECK(cluster.read_stale(cluster.elect(), v1::look{"tea"}).value().count == 0);
+  const auto pending = cluster.submit(v1::look{"tea"});
+  CHECK(!cluster.result(pending));
+  cluster.run_for(1s);
+  CHECK(doctest::toString(cluster.result(pending).value()) == "{count: 0}");
 
-  crash_leader();
-  CHECK(execute(v1::buy{"tea"}, 20s).error().outcome != outcome::ok);
-  CHECK(execute(v1::look{"tea"}, 1s).error().outcome == outcome::no_effect);
+  cluster.crash_leader();
+  CHECK(cluster.execute(v1::buy{"tea"}, 20s).error().outcome != outcome::ok);
+  CHECK(cluster.execute(v1::look{"tea"}, 1s).error().outcome == outcome::no_effect);
 }
 
 TEST_CASE(
@@ -148,6 +148,50 @@ TEST_CASE("typed chaos: a change that is not declared is found") {
   const auto failure = run_chaos<payments<std::int64_t>, payments<std::int32_t>>({.runs = 8});
   REQUIRE(failure);
   CHECK_MESSAGE(failure->report.contains("pay{amount: "), failure->report);
+}
+
+struct get {
+  TROUPE_FIELDS("get");
+};
+struct start {
+  TROUPE_FIELDS("start");
+};
+template <class Number, int Initial>
+struct limits {
+  using commands = troupe::commands<get, start>;
+  Number limit = Initial;
+  TROUPE_FIELDS("limits", limit);
+  void apply(const start&) {}
+  int read(const get&) const { return static_cast<int>(limit); }
+};
+using first_limits = limits<int, 10>;
+
+TEST_CASE_FIXTURE(typed_fixture<first_limits>, "typed cluster: the fixture hides no command's name") {
+  REQUIRE(cluster.execute(start{}));
+  CHECK(cluster.execute(get{}) == 10);
+}
+
+TEST_CASE("typed cluster: a young cluster has stored its initial values") {
+  using later_limits = limits<int, 20>;
+  for (const std::size_t replicas : {1U, 3U, 5U}) {
+    typed_cluster<first_limits> cluster({.replicas = replicas});
+    REQUIRE(cluster.execute(start{}));
+    cluster.run_for(1s);
+    for (const auto id : cluster.ids())
+      cluster.restart<later_limits>(id);
+    CHECK(cluster.execute<later_limits>(get{}) == 10);
+  }
+}
+
+TEST_CASE("typed chaos: a changed state is reported by its fields") {
+  const auto retyped = run_chaos<limits<long, 10>, first_limits>({.runs = 1});
+  REQUIRE(retyped);
+  CHECK_MESSAGE(retyped->report.contains(R"("limits.limit" is stored as int32, but is now int64. Declare)"),
+                retyped->report);
+  const auto initialized = run_chaos<limits<int, 20>, first_limits>({.runs = 1});
+  REQUIRE(initialized);
+  CHECK_MESSAGE(initialized->report.contains("saves {limit: 10}, but the later one {limit: 20}"),
+                initialized->report);
 }
 
 struct everything {

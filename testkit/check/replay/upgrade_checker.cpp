@@ -2,6 +2,7 @@
 
 #include "actors/state/running_command.hpp"
 #include "protocol/quote.hpp"
+#include "protocol/typed/bytes.hpp"
 #include "protocol/typed/print.hpp"
 
 #include <fmt/format.h>
@@ -23,6 +24,15 @@ std::string describe_first_difference(std::string_view earlier, std::string_view
   };
   return fmt::format("at byte {}, after {}, the earlier program saves {}, but the later one {}", offset,
                      quote_bytes(earlier.substr(offset - before, before)), rest_of(earlier), rest_of(later));
+}
+
+std::string describe_typed_difference(std::string_view earlier, std::string_view later) {
+  const auto document = [](std::string_view snapshot) {
+    return snapshot.substr(snapshot.find(typed::document_mark));
+  };
+  return fmt::format("the earlier program saves {}, but the later one {}{}",
+                     typed::describe_reply(document(earlier)), typed::describe_reply(document(later)),
+                     typed::describe_hidden_difference(document(earlier), document(later)));
 }
 
 /// Returns what can follow the report of differing replies.
@@ -110,8 +120,7 @@ void compared_programs::start_from_snapshot(instance& next, instance& source) tr
   next.state = make();
   next.make_start_state = std::move(make);
 } catch (const std::invalid_argument& error) {
-  report(next,
-         fmt::format("the later program cannot load the snapshot of the earlier one: {}", error.what()));
+  report_unloadable(next, error.what());
 }
 
 void compared_programs::compare_snapshots() {
@@ -122,12 +131,30 @@ void compared_programs::compare_snapshots() {
       continue;
     if (!expected)
       state_bytes_ = expected.emplace(serialize(*first->state)).size();
-    if (const auto saved = serialize(*next.state); saved != *expected)
-      report(next, fmt::format("the snapshots {} differ: {}",
-                               last_command_.empty() ? "of the initial state"
-                                                     : "after " + typed::describe_command(last_command_),
-                               describe_first_difference(*expected, saved)));
+    const auto saved = serialize(*next.state);
+    if (saved == *expected)
+      continue;
+    const bool is_typed = first->state->as_typed() && next.state->as_typed();
+    if (is_typed)
+      if (const auto error = next.state->make_snapshot_reader()->read(*expected, true))
+        report_unloadable(next, *error);
+    report(next,
+           fmt::format("the snapshots {} differ: {}",
+                       last_command_.empty() ? "of the initial state"
+                                             : "after " + typed::describe_command(last_command_),
+                       (is_typed ? describe_typed_difference : describe_first_difference)(*expected, saved)));
   }
+}
+
+void compared_programs::report_unloadable(const instance& later, std::string_view cause) {
+  const auto details =
+      fmt::format("the later program cannot load the snapshot of the earlier one: {}", cause);
+  if (!earliest()->state->as_typed())
+    report(later, details);
+  else if (!difference_)
+    difference_ = {
+        fmt::format("a version guards each change: {}. Declare the change with TROUPE_CHANGES", details),
+        last_request_};
 }
 
 void compared_programs::report(const instance& later, std::string_view details) {

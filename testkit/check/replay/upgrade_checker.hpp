@@ -50,6 +50,7 @@ class compared_programs {
   void start_from_snapshot(instance& next, instance& source);
   void compare_snapshots();
   void report(const instance& later, std::string_view details);
+  void report_unloadable(const instance& later, std::string_view cause);
 
   std::vector<instance> instances_;
   snapshot_budget budget_;
