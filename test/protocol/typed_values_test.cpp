@@ -100,7 +100,7 @@ TEST_CASE("typed values: numbers, strings and enums come back, and are shown") {
   check_value("a\0\"\xff"s, R"("a\x00\"\xff")", "longer than the value, and than a short string"s);
   check_value(colour::red, "red");
   check_value(static_cast<colour>(9), "9");
-  check_value(static_cast<colour>(-1), "-1");
+  check_value(static_cast<colour>(-2), "-2");
   check_value(-1500ms, "-1500ms");
   check_value(wall_time{-3}, "-3");
   check_value(log_index{7}, "7");
