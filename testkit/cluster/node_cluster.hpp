@@ -77,7 +77,7 @@ class node_cluster final : public networked_cluster {
   state_comparison compare_states(replica_id at);
   loaded_state load_directory(replica_id id);
   reply with_state(replica_id at, state_function function, freshness wanted);
-  reply read_stale(replica_id at, command cmd);
+  reply read_stale(replica_id at, const command& cmd);
   reply backup(replica_id at, const std::string& file);
   reply snapshot(replica_id at);
   loaded_state load_backup(const std::string& file) const;

@@ -50,7 +50,7 @@ reply node_cluster::with_state(replica_id at, state_function function, freshness
 }
 
 /// It is no tracked request, because `verify` takes each of those to be linearizable.
-reply node_cluster::read_stale(replica_id at, command cmd) {
+reply node_cluster::read_stale(replica_id at, const command& cmd) {
   controlled_node(at);
   check_usage(!cmd.empty(), "a command must have a name");
   check_request_size({{}, cmd}, "read_stale");

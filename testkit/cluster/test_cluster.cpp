@@ -183,8 +183,8 @@ reply test_cluster::transfer_leadership(replica_id at, std::string_view to) {
 reply test_cluster::with_state(replica_id at, state_function function, freshness wanted) {
   return as_nodes(*cluster_).with_state(at, std::move(function), wanted);
 }
-reply test_cluster::read_stale(replica_id at, command cmd) {
-  return as_nodes(*cluster_, "stale reads").read_stale(at, std::move(cmd));
+reply test_cluster::read_stale(replica_id at, const command& cmd) {
+  return as_nodes(*cluster_, "stale reads").read_stale(at, cmd);
 }
 reply test_cluster::backup(replica_id at, const std::string& file) {
   return as_nodes(*cluster_).backup(at, file);

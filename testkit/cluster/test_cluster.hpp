@@ -332,7 +332,7 @@ class test_cluster {
   reply with_state(replica_id at, state_function function, freshness wanted = freshness::linearizable);
   /// Calls `node::submit` with `freshness::stale`. `requests` does not list it, and `verify` does not check
   /// its reply. Also throws if the command is empty or too large.
-  reply read_stale(replica_id at, command cmd);
+  reply read_stale(replica_id at, const command& cmd);
   /// Writes a real file, for the application "test". `verify` checks its contents against the log.
   reply backup(replica_id at, const std::string& file);
   /// Has the node replace its log by a snapshot now.

@@ -18,7 +18,8 @@ Figures = dict[str, float]
 
 
 def run(build: Path, program: str, *arguments: object) -> Figures:
-    output = subprocess.check_output([str(build / "bin" / f"bench_{program}"), *map(str, arguments)], cwd=build, text=True)
+    command = [str(build / "bin" / f"bench_{program}"), *map(str, arguments)]
+    output = subprocess.check_output(command, cwd=build, text=True)
     return {name: float(value) for name, value in (line.split("\t") for line in output.splitlines())}
 
 
