@@ -177,6 +177,7 @@ pageTest("the labels of messages are whole, and not small", async (page) => {
   await load(page, `${lessons[4].slice(0, lessons[4].indexOf("\ndeliver"))}\nstep 4\nwait 400 ms\ncut 1 from 2\n`);
   for (const [width, height] of [[1280, 800], [1366, 768], [1920, 1080]]) {
     await page.setViewportSize({ width, height });
+    await page.evaluate(() => new Promise(requestAnimationFrame)); // the page gets its resize event before a frame
     const labels = await page.locator(".message button").evaluateAll((all) => all.map((e) => e.scrollWidth <= e.clientWidth && parseFloat(getComputedStyle(e).fontSize) >= 12));
     assert.ok(labels.length > 0 && labels.every(Boolean), String(width));
   }

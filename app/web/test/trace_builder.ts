@@ -60,9 +60,9 @@ export function buildTrace(rows: TestRow[]): Promise<Trace> {
   add("applied_row", applied.map((a) => a.row));
   add("applied_replica", applied.map((a) => replica(a.r.replica)));
   add("applied_index", applied.map((a) => a.r.applied!));
-  for (const name of ["client", "kind", "key", "value", "expected", "result", "linearization_row", "index", "outcome", "highlight", "sendings", "untraced"]) add(`op_${name}`, []);
+  for (const name of ["client", "kind", "key", "fields", "value", "expected", "result", "linearization_row", "index", "outcome", "highlight", "sendings", "untraced"]) add(`op_${name}`, []);
   for (const name of ["call", "done", "linearization_time"]) add(`op_${name}`, [], true);
-  for (const name of ["attempt_operation", "attempt_row", "attempt_step", "mid_operation", "mid_text", "carried_row", "carried_value"]) add(name, []);
+  for (const name of ["attempt_operation", "attempt_row", "attempt_step", "mid_operation", "mid_text", "key_operation", "key_text", "carried_row", "carried_value"]) add(name, []);
   const header = JSON.stringify({
     format: 1, files: [], replicas, names: {}, is_foreign: false, facts: [], findings: [], source: "", grades: [], strings, zero_ns: 0, records_per_chunk: 100, chunks: 1,
     columns: columns.map(([name, wide, values]) => ({ name, wide, count: values.length })),
