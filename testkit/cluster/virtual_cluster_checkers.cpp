@@ -36,7 +36,8 @@ void virtual_cluster::check_start(const virtual_node& node) {
   if (!options_.checks_raft)
     return;
   const auto replica = view_of(node, core(node.id));
-  checkers_.storage.on_start(replica);
+  if (node.is_alive) // otherwise its power has failed while it was recovering
+    checkers_.storage.on_start(replica);
   checkers_.elections.on_start(replica);
   raft_checker_.on_start(replica.core);
 }

@@ -19,10 +19,15 @@ raft::stored_state virtual_log::load() {
   log_.emplace(*stored.disk, identity_, small_segments);
   auto recovered = log_->take_recovered_state();
   const auto copy = read_into_memory(recovered);
-  if (const auto loss = check_recovered_state(stored.durable, std::exchange(stored.unsynced, {}), copy,
-                                              std::exchange(stored.was_full, false));
+  if (const auto loss = check_recovered_state(stored.durable, stored.unsynced, copy, stored.was_full);
       !loss.empty())
     cluster_.add_violation(fmt::format("durable data survives a crash: {}: {}", to_string(node_.id), loss));
+  // After a failed sync, recovery may read unsynced writes from the cache. The power has then failed before
+  // it could make them durable.
+  if (stored.disk->is_interrupted())
+    return recovered;
+  stored.unsynced.clear();
+  stored.was_full = false;
   stored.durable = {};
   stored.durable.apply({copy.hard_state, copy.snapshot, std::nullopt, copy.entries, copy.commit});
   return recovered;

@@ -241,6 +241,24 @@ TEST_CASE("nodes: a power loss at any step of the founding ends in one cluster")
   CHECK(crashes >= 20);
 }
 
+TEST_CASE("nodes: the power may fail while a node recovers from a failed sync") {
+  for (std::size_t round = 0; round < 48; ++round) {
+    CAPTURE(round);
+    nodes cluster({.seed = round});
+    REQUIRE(cluster.put("k", "v"));
+    const auto victim = cluster.elect();
+    cluster.fail_write(victim, 2); // the sync after the next write
+    cluster.submit({"SET", "k", "w"}, first_client, victim);
+    cluster.run_for(100ms);
+    REQUIRE(cluster.status(victim).phase == node_phase::stopped);
+    cluster.crash_in_write(victim, 1 + round % 4);
+    cluster.start(victim);
+    cluster.run_for(100ms);
+    cluster.start(victim);
+    CHECK(cluster.put("k", "x"));
+  }
+}
+
 TEST_CASE_FIXTURE(nodes, "nodes: what presumes datagrams or remote clients names course_json") {
   const doctest::Contains course("course_json");
   const auto first = elect();
