@@ -74,7 +74,14 @@ int verify_and_record(X509_STORE_CTX* verifier, void*) {
       static_cast<SSL*>(X509_STORE_CTX_get_ex_data(verifier, SSL_get_ex_data_X509_STORE_CTX_idx())));
   // For the session cache, which serves clients without tickets. It counts the last second as valid.
   const auto remaining = chain.expiry - std::time(nullptr) - 1;
-  SSL_SESSION_set_timeout(session, std::clamp<long>(remaining, 0, SSL_SESSION_get_timeout(session)));
+  SSL_SESSION_set_timeout(session, std::clamp<long>(remaining, 1, SSL_SESSION_get_timeout(session)));
+  if (remaining < 1) { // OpenSSL cannot make a ticket of a timeout of 0, so the session begins earlier
+#if OPENSSL_VERSION_PREREQ(3, 3)
+    SSL_SESSION_set_time_ex(session, chain.expiry - 2);
+#else
+    SSL_SESSION_set_time(session, chain.expiry - 2);
+#endif
+  }
   return store_chain(session, chain) ? 1 : 0;
 }
 

@@ -118,6 +118,20 @@ def test_a_session_is_not_resumed_once_its_certificate_has_expired(cluster, ca, 
     await_log(node, "certificate has expired")
 
 
+def test_a_certificate_is_accepted_in_its_last_second(cluster, ca):
+    node = start_alone(cluster, *ca.client_port_options())
+    ca.issue("a1", end=3)
+    context = client_context(ca)
+
+    def is_refused():
+        with contextlib.suppress(ssl.SSLError, ConnectionError), connect(context, node.port, None) as client:
+            return not ask(client, "PING")
+        return True
+    cluster.wait("a refusal", is_refused)
+    await_log(node, "handshake with .* failed")
+    assert "certificate has expired" in node.output()
+
+
 def test_a_client_is_disconnected_once_its_ca_is_not_trusted(cluster, ca):
     new, trusted = Authority(cluster, "new"), cluster.directory / "trusted.pem"
     trusted.write_text((ca / "ca.pem").read_text() + (new / "ca.pem").read_text())
