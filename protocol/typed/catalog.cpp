@@ -3,6 +3,7 @@
 #include "protocol/quote.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <memory>
 #include <stdexcept>
@@ -17,6 +18,13 @@ namespace {
   throw std::invalid_argument("the changes of " + quote(changed.name) + " " + problem);
 }
 
+/// A description stays in this list, also if the program that it was built for is then refused.
+struct kept_type {
+  const type* root;
+  const kept_type* earlier;
+};
+constinit std::atomic<const kept_type*> last_kept = nullptr;
+
 } // namespace
 
 const type& build_type(describer root) {
@@ -24,6 +32,8 @@ const type& build_type(describer root) {
   const auto& result = type_builder::find_or_build(all, root);
   for (auto& [key, description] : all)
     std::ignore = description.release();
+  auto* const kept = new kept_type{&result, nullptr};
+  kept->earlier = last_kept.exchange(kept);
   return result;
 }
 
