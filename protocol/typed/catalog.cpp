@@ -18,12 +18,17 @@ namespace {
   throw std::invalid_argument("the changes of " + quote(changed.name) + " " + problem);
 }
 
-/// A description stays in this list, also if the program that it was built for is then refused.
-struct kept_type {
-  const type* root;
-  const kept_type* earlier;
+struct kept_object {
+  const void* object;
+  const kept_object* earlier;
 };
-constinit std::atomic<const kept_type*> last_kept = nullptr;
+constinit std::atomic<const kept_object*> last_kept = nullptr;
+
+/// Keeps what is never freed reachable, also if no program comes to use it, so that it counts as no leak.
+void keep(const void* object) {
+  auto* const kept = new kept_object{object, nullptr};
+  kept->earlier = last_kept.exchange(kept);
+} // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the list has it
 
 } // namespace
 
@@ -32,8 +37,7 @@ const type& build_type(describer root) {
   const auto& result = type_builder::find_or_build(all, root);
   for (auto& [key, description] : all)
     std::ignore = description.release();
-  auto* const kept = new kept_type{&result, nullptr};
-  kept->earlier = last_kept.exchange(kept);
+  keep(&result);
   return result;
 }
 
@@ -61,6 +65,9 @@ part& type_builder::changed_part(const change& declared) {
 }
 
 void type_builder::apply(const std::vector<change>& changes) {
+  for (const auto& declared : changes)
+    if (declared.absent)
+      keep(declared.absent);
   for (const auto& declared : changes) {
     const auto is_same = [&](const change& other) {
       return other.what == declared.what && other.member == declared.member;
