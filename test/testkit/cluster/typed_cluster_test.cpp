@@ -183,6 +183,26 @@ TEST_CASE("typed cluster: a young cluster has stored its initial values") {
   }
 }
 
+TEST_CASE("typed cluster: a state is saved once after the first write of each version") {
+  typed_cluster<v1::shop> cluster;
+  const auto saved_after = [&](const auto& result) {
+    REQUIRE(result);
+    cluster.run_for(1s);
+    return cluster.status(cluster.ids().front()).snapshot_index;
+  };
+  const auto first = saved_after(cluster.execute(v1::stock{"tea", 9}));
+  CHECK(first > 0);
+  CHECK(saved_after(cluster.execute(v1::buy{"tea"})) == first);
+  for (const auto id : cluster.ids())
+    cluster.restart<v2::shop>(id);
+  cluster.run_for(5s);
+  REQUIRE(cluster.status(cluster.elect()).version == 2);
+  CHECK(saved_after(cluster.execute<v2::shop>(v2::look{"tea"})) == first);
+  const auto second = saved_after(cluster.execute<v2::shop>(v2::buy{"tea"}));
+  CHECK(second > first);
+  CHECK(saved_after(cluster.execute<v2::shop>(v2::buy{"tea"})) == second);
+}
+
 TEST_CASE("typed chaos: a changed state is reported by its fields") {
   const auto retyped = run_chaos<limits<long, 10>, first_limits>({.runs = 1});
   REQUIRE(retyped);
