@@ -45,7 +45,7 @@ troupe_test_sources(test_testkit cluster PRECOMPILE caf
   fuzz/*_fuzz.cpp)
 # In one unit, the specializations must precede the checks of all files.
 set_target_properties(test_testkit_cluster PROPERTIES
-  UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/doctest_typed_printing.hpp\"")
+  UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/api/doctest_typed_printing.hpp\"")
 target_include_directories(test_testkit_cluster PRIVATE ../docs/examples)
 target_sources(test_testkit PRIVATE fuzz/replay.cpp)
 
@@ -185,7 +185,7 @@ troupe_fuzz(replica troupe_actors)
 troupe_fuzz(history troupe_history troupe_transactions)
 
 troupe_test_layer(troupe_protocol actors/messages.hpp)
-troupe_test_layer(troupe_actors testkit/cluster/members.hpp)
+troupe_test_layer(troupe_actors testkit/cluster/api/members.hpp)
 if(TROUPE_BUILD_SERVER)
   foreach(target troupe_actors troupe_testkit troupe-sim test_units)
     troupe_test_layer(${target} server/store/text/ascii.hpp)

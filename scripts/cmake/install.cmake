@@ -9,7 +9,7 @@ set(programs troupe-check troupe-replica troupe-sim troupe-trace)
 # The headers that docs/node.md, docs/library.md and docs/histories.md name.
 set(headers state_machine.hpp testkit.hpp doctest.hpp
     testkit/check/history/linearizable.hpp testkit/check/history/read.hpp testkit/check/history/write.hpp)
-set(unstable_headers testkit/cluster/course_cluster.hpp testkit/cluster/node_cluster.hpp
+set(unstable_headers testkit/cluster/replica/course_cluster.hpp testkit/cluster/node/node_cluster.hpp
     actors/replica.hpp actors/disk/memory_storage.hpp)
 set(troupe_has_node OFF)
 if(TARGET troupe_node)

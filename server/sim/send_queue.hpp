@@ -1,7 +1,7 @@
 #pragma once
 // The sending end of a simulated connection between nodes, on a link that may have a bandwidth.
 
-#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/cluster/simulation/virtual_cluster.hpp"
 
 #include <deque>
 #include <functional>

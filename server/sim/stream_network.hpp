@@ -2,8 +2,8 @@
 // Ordered connections, like TCP's, over a virtual_network. Data is delayed behind earlier data, and is lost
 // only when its connection breaks or is silent.
 
-#include "testkit/cluster/virtual_cluster.hpp"
-#include "testkit/cluster/virtual_network.hpp"
+#include "testkit/cluster/simulation/virtual_cluster.hpp"
+#include "testkit/cluster/simulation/virtual_network.hpp"
 
 namespace troupe::testkit {
 

@@ -5,7 +5,7 @@
 #include "server/sim/settings.hpp"
 #include "server/store/limits/memory_budget.hpp"
 #include "server/store/limits/sizing.hpp"
-#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/cluster/simulation/virtual_cluster.hpp"
 
 namespace troupe::testkit {
 

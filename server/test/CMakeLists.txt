@@ -27,7 +27,7 @@ troupe_test(test_server_sim LIBRARIES troupe_server_sim troupe_rdb_reader)
 troupe_test_sources(test_server_sim all PRECOMPILE caf sim/*.cpp fuzz/*_fuzz.cpp)
 # In one unit, the specializations must precede the checks of all files.
 set_target_properties(test_server_sim_all PROPERTIES
-  UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/doctest_printing.hpp\"")
+  UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/api/doctest_printing.hpp\"")
 target_sources(test_server_sim PRIVATE ${PROJECT_SOURCE_DIR}/test/fuzz/replay.cpp)
 
 # End-to-end tests of the programs.

@@ -3,7 +3,7 @@
 
 #include "test/support/typed_shop.hpp"
 #include "testkit/check/history/linearizable.hpp"
-#include "testkit/cluster/typed_fixture.hpp"
+#include "testkit/cluster/api/typed_fixture.hpp"
 
 #include <cstdlib>
 

@@ -8,7 +8,7 @@
 #include "test/bench/program.hpp"
 #include "test/bench/statistics.hpp"
 #include "test/support/replica_processes.hpp"
-#include "testkit/cluster/course_cluster.hpp"
+#include "testkit/cluster/replica/course_cluster.hpp"
 
 #include <chrono>
 #include <filesystem>

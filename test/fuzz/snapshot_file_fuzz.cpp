@@ -5,7 +5,7 @@
 #include "actors/disk/snapshot_file.hpp"
 #include "protocol/encoding.hpp"
 #include "test/fuzz/fuzz.hpp"
-#include "testkit/cluster/virtual_disk.hpp"
+#include "testkit/cluster/simulation/virtual_disk.hpp"
 
 namespace troupe::test::snapshot_file_fuzz {
 

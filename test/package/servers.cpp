@@ -2,8 +2,8 @@
 #include <server/router/state_machine.hpp>
 #include <server/sim/redis_client.hpp>
 #include <server/sim/server_cluster.hpp>
-#include <testkit/cluster/course_cluster.hpp>
-#include <testkit/cluster/node_cluster.hpp>
+#include <testkit/cluster/node/node_cluster.hpp>
+#include <testkit/cluster/replica/course_cluster.hpp>
 
 int main() {
   troupe::testkit::server_cluster cluster({.trace_file = "servers.jsonl"});

@@ -1,8 +1,8 @@
 #pragma once
 // Calls the API of an in-process cluster in random order, with valid and invalid arguments.
 
-#include "testkit/cluster/members.hpp"
-#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/cluster/api/members.hpp"
+#include "testkit/cluster/simulation/virtual_cluster.hpp"
 
 #include <doctest/doctest.h>
 

@@ -14,22 +14,22 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/schedule.cpp
     chaos/shrink.cpp
     machine_chaos.cpp
-    network_links.cpp
-    networked_cluster.cpp
-    course_cluster.cpp
-    node_cluster.cpp
-    node_cluster_checks.cpp
-    node_cluster_members.cpp
-    node_cluster_operations.cpp
-    node_cluster_options.cpp
-    node_cluster_programs.cpp
-    simulated_node.cpp
+    simulation/network_links.cpp
+    clients/networked_cluster.cpp
+    replica/course_cluster.cpp
+    node/node_cluster.cpp
+    node/node_cluster_checks.cpp
+    node/node_cluster_members.cpp
+    node/node_cluster_operations.cpp
+    node/node_cluster_options.cpp
+    node/node_cluster_programs.cpp
+    node/simulated_node.cpp
     test_cluster.cpp
-    test_registration.cpp
-    trace_file.cpp
+    api/test_registration.cpp
+    simulation/trace_file.cpp
     typed_cluster.cpp
-    typed_commands.cpp
-    usage_checks.cpp
+    api/typed_commands.cpp
+    api/usage_checks.cpp
     checkers/agreement_checker.cpp
     checkers/commit_checker.cpp
     checkers/recovery_checker.cpp
@@ -37,20 +37,20 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     checkers/lease_checker.cpp
     checkers/request_checker.cpp
     checkers/storage_checker.cpp
-    fiber.cpp
-    members.cpp
-    replica_cluster.cpp
-    virtual_clock.cpp
-    virtual_cluster.cpp
-    virtual_cluster_disks.cpp
-    virtual_cluster_checkers.cpp
-    virtual_cluster_time.cpp
-    virtual_cluster_trace.cpp
-    virtual_cluster_usage.cpp
-    virtual_connection.cpp
-    virtual_disk.cpp
-    virtual_log.cpp
-    virtual_network.cpp
+    simulation/fiber.cpp
+    api/members.cpp
+    replica/replica_cluster.cpp
+    simulation/virtual_clock.cpp
+    simulation/virtual_cluster.cpp
+    simulation/virtual_cluster_disks.cpp
+    simulation/virtual_cluster_checkers.cpp
+    simulation/virtual_cluster_time.cpp
+    simulation/virtual_cluster_trace.cpp
+    simulation/virtual_cluster_usage.cpp
+    node/virtual_connection.cpp
+    simulation/virtual_disk.cpp
+    simulation/virtual_log.cpp
+    simulation/virtual_network.cpp
     chaos/replica_target.cpp
     chaos/sustained_load.cpp
     chaos/troubled_member.cpp

@@ -16,8 +16,8 @@
 //     banks() : cluster_fixture({.make_state = [] { return std::make_unique<bank>(); }}) {}
 //   };
 
-#include "troupe/testkit/cluster/current_test.hpp"
-#include "troupe/testkit/cluster/doctest_printing.hpp"
+#include "troupe/testkit/cluster/api/current_test.hpp"
+#include "troupe/testkit/cluster/api/doctest_printing.hpp"
 #include "troupe/testkit/cluster/test_cluster.hpp"
 
 #include <doctest/doctest.h>

@@ -13,8 +13,8 @@
 #include "troupe/protocol/command.hpp"
 #include "troupe/protocol/random_source.hpp"
 #include "troupe/protocol/small_state_machine.hpp"
-#include "troupe/testkit/cluster/state_invariant.hpp"
-#include "troupe/testkit/cluster/usage_error.hpp"
+#include "troupe/testkit/cluster/api/state_invariant.hpp"
+#include "troupe/testkit/cluster/api/usage_error.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -2,8 +2,8 @@
 
 #include "testkit/cluster/test_cluster.hpp"
 
-#include "testkit/cluster/course_cluster.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
+#include "testkit/cluster/replica/course_cluster.hpp"
 
 #include <algorithm>
 

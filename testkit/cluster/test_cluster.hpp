@@ -15,10 +15,10 @@
 #include "troupe/protocol/raft/options.hpp"
 #include "troupe/protocol/small_state_machine.hpp"
 #include "troupe/testkit/check/history/history.hpp"
-#include "troupe/testkit/cluster/members.hpp"
-#include "troupe/testkit/cluster/network_links.hpp"
-#include "troupe/testkit/cluster/state_invariant.hpp"
-#include "troupe/testkit/cluster/usage_error.hpp"
+#include "troupe/testkit/cluster/api/members.hpp"
+#include "troupe/testkit/cluster/api/state_invariant.hpp"
+#include "troupe/testkit/cluster/api/usage_error.hpp"
+#include "troupe/testkit/cluster/simulation/network_links.hpp"
 
 #include <deque>
 #include <functional>
@@ -390,7 +390,7 @@ class test_cluster {
   /// keys that `make_state` has set gets a put before all of them.
   history::operations history() const;
 
-  // ---- unstable: the results need testkit/cluster/networked_cluster.hpp, which includes CAF
+  // ---- unstable: the results need testkit/cluster/clients/networked_cluster.hpp, which includes CAF
 
   /// Returns the replica's Raft core, which is valid until it stops. Throws if it is down.
   const raft::core& core(replica_id id) const;

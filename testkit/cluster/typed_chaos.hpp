@@ -4,9 +4,9 @@
 //   if (const auto failure = troupe::testkit::run_chaos<counter>({.runs = 100}))
 //     std::puts(failure->report.c_str());
 
+#include "troupe/testkit/cluster/api/typed_commands.hpp"
 #include "troupe/testkit/cluster/machine_chaos.hpp"
 #include "troupe/testkit/cluster/typed_cluster.hpp"
-#include "troupe/testkit/cluster/typed_commands.hpp"
 
 namespace troupe::testkit {
 

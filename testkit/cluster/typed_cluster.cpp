@@ -1,6 +1,6 @@
 #include "testkit/cluster/typed_cluster.hpp"
 
-#include "testkit/cluster/usage_checks.hpp"
+#include "testkit/cluster/api/usage_checks.hpp"
 
 #include <algorithm>
 #include <ranges>

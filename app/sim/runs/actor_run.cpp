@@ -3,7 +3,7 @@
 #include "app/sim/runs/run_tracer.hpp"
 
 #include "testkit/check/history/linearizable.hpp"
-#include "testkit/cluster/replica_cluster.hpp"
+#include "testkit/cluster/replica/replica_cluster.hpp"
 #include "testkit/course/cost_model.hpp"
 #include "testkit/course/history_hash.hpp"
 #include "testkit/course/simulation.hpp"

@@ -5,7 +5,7 @@
 #include "actors/disk/memory_storage.hpp"
 #include "protocol/random_source.hpp"
 #include "protocol/request_entry.hpp"
-#include "testkit/cluster/virtual_disk.hpp"
+#include "testkit/cluster/simulation/virtual_disk.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>

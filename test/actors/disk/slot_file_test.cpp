@@ -1,6 +1,6 @@
 #include "actors/disk/slot_file.hpp"
 
-#include "testkit/cluster/virtual_disk.hpp"
+#include "testkit/cluster/simulation/virtual_disk.hpp"
 
 #include <doctest/doctest.h>
 

@@ -7,7 +7,7 @@
 #include "protocol/node_entries.hpp"
 #include "protocol/request_entry.hpp"
 #include "protocol/snapshot_format.hpp"
-#include "testkit/cluster/virtual_disk.hpp"
+#include "testkit/cluster/simulation/virtual_disk.hpp"
 
 #include <doctest/doctest.h>
 

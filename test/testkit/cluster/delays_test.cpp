@@ -3,7 +3,7 @@
 #include "test/support/process.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 #include <fmt/format.h>
 

@@ -1,6 +1,6 @@
 #include "test/support/random_calls.hpp"
+#include "testkit/cluster/clients/networked_cluster.hpp"
 #include "testkit/cluster/machine_chaos.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
 
 namespace troupe::test::misuse_test {
 

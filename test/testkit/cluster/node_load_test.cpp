@@ -1,7 +1,7 @@
 // A cluster of nodes serves or refuses any load, and its snapshots, backups and reads go on meanwhile.
 
+#include "testkit/cluster/clients/networked_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
 
 namespace troupe::test::node_load_test {
 

@@ -4,7 +4,7 @@
 #include "testkit/cluster/chaos/run.hpp"
 #include "testkit/cluster/chaos/target.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::test::members_test {
 

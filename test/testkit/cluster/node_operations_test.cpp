@@ -6,9 +6,9 @@
 #include "journal.hpp" // of docs/examples
 #include "protocol/request_entry.hpp"
 #include "test/support/process.hpp"
+#include "testkit/cluster/api/typed_fixture.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/node_cluster.hpp"
-#include "testkit/cluster/typed_fixture.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 #include <filesystem>
 

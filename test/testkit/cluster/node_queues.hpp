@@ -3,8 +3,8 @@
 
 #include "actors/node/problems.hpp"
 #include "test/node/job_queue.hpp"
-#include "testkit/cluster/doctest_printing.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/api/doctest_printing.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::test::node_queues {
 

@@ -1,7 +1,7 @@
 // The time that a node's reads get.
 
+#include "testkit/cluster/clients/networked_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
 
 namespace troupe::test::node_read_time_test {
 

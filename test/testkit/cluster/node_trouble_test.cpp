@@ -2,8 +2,8 @@
 
 #include "actors/node/supervisor/health_monitor.hpp"
 #include "actors/node/supervisor/log_clock.hpp"
+#include "testkit/cluster/clients/networked_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
 
 namespace troupe::test::node_trouble_test {
 

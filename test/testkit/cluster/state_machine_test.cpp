@@ -1,8 +1,8 @@
 // What the library guarantees to a custom state machine, and how it finds a faulty one.
 
 #include "protocol/small_state_machine.hpp"
+#include "testkit/cluster/clients/networked_cluster.hpp"
 #include "testkit/cluster/machine_chaos.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>

@@ -7,8 +7,8 @@
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
 #include "testkit/cluster/chaos/run.hpp"
-#include "testkit/cluster/course_cluster.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
+#include "testkit/cluster/replica/course_cluster.hpp"
 
 #include <doctest/doctest.h>
 #include <map>

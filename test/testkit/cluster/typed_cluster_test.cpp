@@ -1,7 +1,7 @@
 #include "test/support/temp_directory.hpp"
 #include "test/support/typed_shop.hpp"
+#include "testkit/cluster/api/typed_fixture.hpp"
 #include "testkit/cluster/typed_chaos.hpp"
-#include "testkit/cluster/typed_fixture.hpp"
 
 #include <set>
 

@@ -1,8 +1,8 @@
 // How typed commands and replies appear in violations, in failed checks and with std::format.
 
 #include "test/support/typed_shop.hpp"
+#include "testkit/cluster/api/typed_fixture.hpp"
 #include "testkit/cluster/typed_chaos.hpp"
-#include "testkit/cluster/typed_fixture.hpp"
 
 #include <ostream>
 

@@ -1,6 +1,6 @@
 #include "test/testkit/cluster/virtual_fixture.hpp"
-#include "testkit/cluster/course_cluster.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
+#include "testkit/cluster/replica/course_cluster.hpp"
 
 #include <doctest/doctest.h>
 

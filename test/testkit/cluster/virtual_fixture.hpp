@@ -2,7 +2,7 @@
 // A virtual cluster with a minimal partitionable network and one client.
 
 #include "actors/json/simulator_codec.hpp"
-#include "testkit/cluster/replica_cluster.hpp"
+#include "testkit/cluster/replica/replica_cluster.hpp"
 
 #include <fmt/format.h>
 #include <map>

@@ -7,7 +7,7 @@
 //   none      removes each target
 
 #include "testkit/cluster/chaos/cluster_driver.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 

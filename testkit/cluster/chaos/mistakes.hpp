@@ -6,7 +6,7 @@
 // only the process is killed, and a second voter gets a program only after the first has been ready with it.
 
 #include "testkit/cluster/chaos/schedule.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 

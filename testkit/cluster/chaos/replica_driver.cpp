@@ -8,8 +8,8 @@
 #include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
 #include "testkit/cluster/chaos/upgrades.hpp"
-#include "testkit/cluster/course_cluster.hpp"
-#include "testkit/cluster/virtual_connection.hpp"
+#include "testkit/cluster/node/virtual_connection.hpp"
+#include "testkit/cluster/replica/course_cluster.hpp"
 
 #include <algorithm>
 #include <map>

@@ -7,7 +7,7 @@
 #include "testkit/cluster/chaos/target.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
 #include "testkit/cluster/chaos/upgrades.hpp"
-#include "testkit/cluster/throwing_store.hpp"
+#include "testkit/cluster/clients/throwing_store.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

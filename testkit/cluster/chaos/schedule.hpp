@@ -1,8 +1,8 @@
 #pragma once
 // The faults and requests of a chaos run, as data: generated from a seed, and shrunk when the run fails.
 
-#include "testkit/cluster/members.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
+#include "testkit/cluster/api/members.hpp"
+#include "testkit/cluster/clients/networked_cluster.hpp"
 
 #include <any>
 #include <cstdint>

@@ -3,7 +3,7 @@
 // can execute. Other runs have too few requests to starve a snapshot, or to build up a backlog.
 
 #include "testkit/cluster/chaos/schedule.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 

@@ -3,7 +3,7 @@
 // recovers in the end. These check that the other two nodes keep serving their clients.
 
 #include "testkit/cluster/chaos/schedule.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 

@@ -2,7 +2,7 @@
 // Upgrades and downgrades of nodes, as faults of a chaos run.
 
 #include "testkit/cluster/chaos/cluster_driver.hpp"
-#include "testkit/cluster/node_cluster.hpp"
+#include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 

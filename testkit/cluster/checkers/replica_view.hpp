@@ -4,7 +4,7 @@
 
 #include "actors/disk/memory_storage.hpp"
 #include "protocol/raft/core.hpp"
-#include "testkit/cluster/virtual_clock.hpp"
+#include "testkit/cluster/simulation/virtual_clock.hpp"
 
 #include <functional>
 #include <string>

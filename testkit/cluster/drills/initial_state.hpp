@@ -1,8 +1,8 @@
 #pragma once
 // Builds a drill's initial cluster state.
 
+#include "testkit/cluster/clients/networked_cluster.hpp"
 #include "testkit/cluster/drills/parsed_drill.hpp"
-#include "testkit/cluster/networked_cluster.hpp"
 
 #include <map>
 #include <string>

@@ -6,8 +6,8 @@
 #include "actors/router.hpp"
 #include "protocol/command.hpp"
 #include "protocol/raft/core.hpp"
+#include "testkit/cluster/api/members.hpp"
 #include "testkit/cluster/drills/message_filter.hpp"
-#include "testkit/cluster/members.hpp"
 
 #include <algorithm>
 #include <cstdint>

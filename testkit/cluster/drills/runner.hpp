@@ -3,9 +3,9 @@
 
 #include "actors/json/codec.hpp"
 #include "actors/trace/decisions.hpp"
-#include "testkit/cluster/course_cluster.hpp"
 #include "testkit/cluster/drills/initial_state.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
+#include "testkit/cluster/replica/course_cluster.hpp"
 
 #include <map>
 #include <set>

@@ -1,0 +1,110 @@
+// How a node_cluster operates its nodes: transfers, backups and restores.
+
+#include "actors/disk/durable_paths.hpp"
+#include "actors/node/applier/backup.hpp"
+#include "actors/node/directory/stored_state.hpp"
+#include "testkit/cluster/node/simulated_node.hpp"
+
+namespace troupe::testkit {
+
+namespace {
+
+/// Takes a part every millisecond, so that entries, snapshots and faults come between the parts.
+class simulated_backup final : public actors::backup_sink {
+ public:
+  simulated_backup(const virtual_cluster& cluster, std::shared_ptr<node_cluster::admin_call> call)
+      : cluster_(cluster), call_(std::move(call)), ready_at_(cluster.now()) {}
+
+  bool has_room() const override { return cluster_.now() >= ready_at_; }
+  bool has_failed() const override { return call_->reply.has_value(); }
+  void restart() override { call_->backup.clear(); }
+  void write(std::string part) override {
+    call_->backup += part;
+    ready_at_ = cluster_.now() + std::chrono::milliseconds(1);
+  }
+  void complete(log_index index) override {
+    call_->reply = {outcome::ok, fmt::format("has the state at index {}", index.value)};
+  }
+  void fail(std::string reason) override { call_->reply = {outcome::no_effect, std::move(reason)}; }
+
+ private:
+  const virtual_cluster& cluster_;
+  std::shared_ptr<node_cluster::admin_call> call_;
+  instant ready_at_;
+};
+
+} // namespace
+
+std::shared_ptr<const node_cluster::admin_call>
+node_cluster::begin_transfer(replica_id at, std::string_view to, call_name call) {
+  return submit_admin(at, {.transferee = std::string(to)}, call);
+}
+
+reply node_cluster::with_state(replica_id at, state_function function, freshness wanted) {
+  check_usage(function != nullptr, "the function is empty");
+  const auto task = std::make_shared<actors::state_task>(actors::state_task{std::move(function)});
+  auto answer =
+      *await(submit_admin(at, {.is_read = true, .wanted = wanted, .task = task}, "with_state")).reply;
+  task->function = [](const state_machine&, log_index) {}; // a node that is paused must not run it later
+  return answer;
+}
+
+/// It is no tracked request, because `verify` takes each of those to be linearizable.
+reply node_cluster::read_stale(replica_id at, const command& cmd) {
+  controlled_node(at);
+  check_usage(!cmd.empty(), "a command must have a name");
+  check_request_size({{}, cmd}, "read_stale");
+  if (!programs_[installed(at)].initial_state->is_read(cmd))
+    return {outcome::no_effect, actors::write_cannot_be_stale};
+  const auto call =
+      submit_admin(at, {.command = cmd, .is_read = true, .wanted = freshness::stale}, "read_stale");
+  auto answer = *await(call).reply;
+  if (answer.outcome != outcome::ok)
+    report_if_read_has_thrown(cmd, answer.value);
+  return answer;
+}
+
+void node_cluster::on_status(std::function<void(replica_id, const node_status&)> callback) {
+  set_hook(on_status_, std::move(callback));
+}
+
+// ---- backups
+
+std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_backup(replica_id at, call_name call) {
+  const auto result = std::make_shared<admin_call>();
+  const auto task = std::make_shared<actors::state_task>();
+  task->backup = std::make_shared<simulated_backup>(*this, result);
+  submit_admin(at, {.is_read = true, .task = task}, call, result);
+  backups_.push_back({next_timestamp(), machines_[at.value].program, result});
+  return result;
+}
+
+reply node_cluster::backup(replica_id at, const std::string& file) try {
+  disk::new_file output(file);
+  const auto result = await(begin_backup(at, "backup"), "backup");
+  if (result.reply->outcome != outcome::ok)
+    return *result.reply;
+  output.append(result.backup);
+  output.publish();
+  return {outcome::ok, fmt::format("{} {}", file, result.reply->value)};
+} catch (const disk::disk_error& error) {
+  return {outcome::no_effect, error.what()};
+}
+
+loaded_state node_cluster::load_backup(const std::string& file) const {
+  return actors::read_backup(*disk::open_existing_file(file), file, application,
+                             programs_[latest_program_].make_state);
+}
+
+// ---- restores
+
+void node_cluster::restore_first_node(loaded_state state) {
+  auto& first = find(ids().front());
+  virtual_disk files = first.storage.disk->copy();
+  actors::write_restored_directory(files, identity_of(first.id), settings().make_state, std::move(state),
+                                   small_segments);
+  change_member(first, first.id);
+  restore_disk(first.id, std::move(files));
+}
+
+} // namespace troupe::testkit

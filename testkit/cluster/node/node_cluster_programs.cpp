@@ -1,0 +1,57 @@
+// The programs that the machines of a node_cluster run, and the calls that upgrade them.
+
+#include "testkit/cluster/node/node_cluster.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+/// Once the version has risen, a program may lack the code for the entries that a snapshot has replaced.
+std::size_t node_cluster::add_program(state_machine_factory make_state, std::uint32_t version,
+                                      call_name call) {
+  check_usage(version > 0, "versions begin at 1", call);
+  installed_program added{{checked_factory(std::move(make_state), call), version}};
+  {
+    const caller_scope scope(*this, caller::actor);
+    added.initial_state = added.make_state();
+  }
+  if (!machines_.empty() && (is_restored_ || cluster_version() > first_version_))
+    for (const auto id : ids())
+      added.start = std::max(added.start, stored(id).snapshot_index());
+  programs_.push_back(std::move(added));
+  return programs_.size() - 1;
+}
+
+void node_cluster::install(replica_id id, std::size_t program) {
+  const auto version = programs_.at(program).version;
+  if (std::exchange(machines_.at(id.value).program, program) != program)
+    trace_note("fault", fmt::format("{}: gets another program, of version {}", traced_name(id), version));
+  latest_program_ = program;
+}
+
+void node_cluster::restart(replica_id id, state_machine_factory make_state, std::uint32_t version) {
+  check_may_run();
+  find(id);
+  const auto program = add_program(std::move(make_state), version, "restart");
+  shut_down(id);
+  install(id, program);
+  start(id);
+}
+
+std::uint32_t node_cluster::cluster_version() const {
+  committed_members();
+  return member_replay_->version();
+}
+
+/// Returns whether the node was right to stop.
+bool node_cluster::on_older_program(replica_id id) {
+  if (on_refusal_)
+    schedule_at(now(), [this, id] { on_refusal_(id); });
+  return program_of(id).version < cluster_version();
+}
+
+reply node_cluster::snapshot(replica_id at) {
+  return *await(submit_admin(at, {.is_snapshot = true}, "snapshot")).reply;
+}
+
+} // namespace troupe::testkit

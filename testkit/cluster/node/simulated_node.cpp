@@ -1,0 +1,271 @@
+#include "testkit/cluster/node/simulated_node.hpp"
+
+#include "actors/clock_lag.hpp"
+#include "actors/disk/metadata_file.hpp"
+#include "actors/node/problems.hpp"
+
+#include <utility>
+
+namespace troupe::testkit {
+
+node_cluster::simulated_node::simulated_node(node_cluster& cluster, virtual_node& machine)
+    : cluster_(cluster), host_(machine), runtime_(make_setup(), *machine.storage.disk, *this) {
+  runtime_.start();
+}
+
+node_cluster::simulated_node::~simulated_node() {
+  const bool has_power = !host_.storage.disk->is_interrupted();
+  if (cluster_.expects_mistake_)
+    host_.storage.disk->write_back(std::string(actors::reply_notes::type_name));
+  for (const auto& end : ends_)
+    if (const auto open = end.lock())
+      open->close(has_power);
+  for (const auto number : pending_)
+    cluster_.abandon(number);
+  for (const auto& result : admin_calls_)
+    result->reply = result->reply.value_or(reply{outcome::unknown, std::string(node_has_crashed)});
+}
+
+actors::node_runtime_setup node_cluster::simulated_node::make_setup() {
+  return {.identity = cluster_.identity_of(host_.id),
+          .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
+          .raft_thread = cluster_.scheduler(),
+          .applier_thread = cluster_.scheduler(),
+          .make_state = cluster_.program_of(host_.id).make_state,
+          .host = actors::with_clock_lag(make_host(), *host_.storage.disk),
+          .raft = cluster_.next_raft_options(),
+          .snapshots = {cluster_.settings().router.snapshot_after_bytes,
+                        cluster_.settings().router.snapshot_chunk_bytes},
+          .timeout = cluster_.request_timeout_,
+          .max_call_time = cluster_.max_call_time_,
+          .founding_delay = cluster_.founding_delay_,
+          .after_step = [this](const raft::core& core,
+                               const raft::effects& effects) { cluster_.after_step(host_, core, effects); },
+          .after_call = [this](actors::state_call kind) { take_time(kind); }};
+} // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the result owns the host's clock
+
+/// To a node, a step of the log clocks looks as if all machines had been suspended.
+actors::host node_cluster::simulated_node::make_host() {
+  auto services = cluster_.make_host(host_);
+  services.wall_clock = [this, unstepped = services.wall_clock] {
+    return wall_time{unstepped().ms + cluster_.log_clock_steps_.count()};
+  };
+  services.boot_clock = [this] { return now() + cluster_.log_clock_steps_; };
+  return services;
+}
+
+void node_cluster::simulated_node::take_time(actors::state_call kind) {
+  const auto& times = cluster_.machines_[host_.id.value].times;
+  const auto time = kind == actors::state_call::apply       ? times.apply
+                    : kind == actors::state_call::read      ? times.read
+                    : kind == actors::state_call::save_part ? times.save_part
+                    : kind == actors::state_call::load_part ? times.load_part
+                                                            : times.load;
+  if (time > duration::zero())
+    cluster_.keep_router_busy(host_, time);
+}
+
+std::uint64_t node_cluster::simulated_node::checksum() const {
+  return troupe::checksum(cluster_.state(host_.id));
+}
+
+void node_cluster::simulated_node::on_shut_down() try {
+  runtime_.store_checkpoint();
+} catch (const disk::disk_error& error) { // it loses no data
+  make_host().log(actors::log_level::warning, error.what());
+}
+
+// ---- input
+
+void node_cluster::simulated_node::input(std::function<void()> action) {
+  if (host_.is_suspended(node_thread::raft) || !queued_input_.empty())
+    queued_input_.emplace_back(std::move(action), trace::current);
+  else
+    run(action);
+}
+
+void node_cluster::simulated_node::run(const std::function<void()>& action) {
+  if (!host_.is_alive)
+    return;
+  const bool was_founding = actors() == nullptr;
+  {
+    const caller_scope scope(cluster_, caller::actor);
+    action();
+  }
+  if (was_founding && actors())
+    cluster_.on_actors_started(host_);
+}
+
+void node_cluster::simulated_node::read_queued_input() {
+  for (; !host_.is_suspended(node_thread::raft) && !queued_input_.empty(); queued_input_.pop_front()) {
+    const trace::context_scope arrival(queued_input_.front().second);
+    run(queued_input_.front().first);
+  }
+  if (has_unannounced_status_)
+    cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });
+  cluster_.run_until_idle(); // last, because the node may crash meanwhile, which destroys this object
+}
+
+void node_cluster::simulated_node::schedule(duration delay, std::function<void()> action) {
+  const trace::context_scope unrelated({});
+  cluster_.schedule_for(host_.id,
+                        std::max(host_.clock.from_local(now() + delay), cluster_.now() + delay / 100),
+                        [this, due = std::move(action)] { input(due); });
+}
+
+// ---- requests
+
+/// A tracked request, or any other call. A node that has crashed answers nobody.
+class node_cluster::simulated_node::call final : public actors::caller {
+ public:
+  call(simulated_node& node, request_number number) : node_(node), number_(number) {}
+  call(simulated_node& node, std::shared_ptr<admin_call> result, bool is_backup)
+      : node_(node), result_(std::move(result)), is_backup_(is_backup) {}
+
+  void deliver(reply result) override {
+    if (!node_.host_.is_alive || (is_backup_ && result.outcome == outcome::ok))
+      return;
+    if (result_) {
+      result_->reply = std::move(result);
+    } else if (node_.pending_.erase(number_) > 0) {
+      node_.cluster_.complete(number_, std::move(result));
+    } else {
+      node_.cluster_.add_violation(fmt::format("one reply per request: {} has answered {} again",
+                                               to_string(node_.host_.id),
+                                               node_.cluster_.requests_[number_].mid));
+    }
+  }
+  void deliver_comparison(state_comparison result) override {
+    *result_ = {reply{outcome::ok, {}}, std::move(result)};
+  }
+
+ private:
+  simulated_node& node_;
+  request_number number_{};
+  std::shared_ptr<admin_call> result_;
+  bool is_backup_ = false;
+};
+
+std::string node_cluster::simulated_node::submit(request_number number) {
+  const auto& cmd = cluster_.requests_[number].command;
+  actors::submission request{cmd, cluster_.is_read_for_its_node(number)};
+  auto mid = accept(request, std::make_shared<call>(*this, number));
+  pending_.insert(number);
+  const trace::context_scope trace_scope(trace::current);
+  cluster_.trace_submission(number, mid);
+  pass_on(std::move(request));
+  return mid;
+}
+
+void node_cluster::simulated_node::submit_admin(actors::submission request,
+                                                std::shared_ptr<admin_call> result) {
+  std::erase_if(admin_calls_, [](const auto& earlier) { return earlier->reply.has_value(); });
+  admin_calls_.push_back(result);
+  accept(request, std::make_shared<call>(*this, std::move(result), request.task && request.task->backup));
+  pass_on(std::move(request));
+}
+
+std::string node_cluster::simulated_node::accept(actors::submission& request, std::shared_ptr<call> from) {
+  request.caller = std::move(from);
+  request.submitted_at = now();
+  runtime_.accept(request);
+  return request.id.mid;
+}
+
+void node_cluster::simulated_node::pass_on(actors::submission request) {
+  cluster_.schedule_for(host_.id, cluster_.now(),
+                        [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
+}
+
+/// The callback runs outside the actors, so that it may use the cluster.
+void node_cluster::simulated_node::on_status(const node_status& status) {
+  status_ = status;
+  if (!cluster_.on_status_ || std::exchange(announced_, actors::without_indexes(status)) == announced_)
+    return;
+  cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });
+}
+
+void node_cluster::simulated_node::announce_status() {
+  has_unannounced_status_ = host_.paused;
+  if (const auto callback = cluster_.on_status_; callback && !host_.paused)
+    callback(host_.id, node_status(status()));
+}
+
+// ---- the machine
+
+actors::storage& node_cluster::simulated_node::open_log(const disk::log_identity& identity) {
+  cluster_.on_has_id(host_, identity);
+  if (!disk::file_exists(*host_.storage.disk,
+                         disk::identity_name)) // a virtual_log would create it only later
+    disk::disk_log(*host_.storage.disk, identity, small_segments).take_recovered_state();
+  return cluster_.open_log(host_, identity.cluster_name);
+}
+
+void node_cluster::simulated_node::trace_change(const std::string& line) {
+  if (auto* const recorder = cluster_.recorder())
+    recorder->record_event("members", to_string(host_.member), line, cluster_.now());
+}
+
+void node_cluster::simulated_node::on_sending(replica_id to, const peer_message& message) {
+  if (host_.is_alive)
+    cluster_.check_message(host_, to, message);
+}
+
+void node_cluster::simulated_node::on_receiving(const actors::peer_events& events) {
+  for (const auto& event : events.list)
+    if (const auto* const received = std::get_if<raft::received>(&event))
+      cluster_.stickiness_checker().on_receive(host_.member, *received);
+    else if (const auto* const closed = std::get_if<raft::connection_closed>(&event))
+      cluster_.stickiness_checker().on_connection_closed(host_.member, closed->peer);
+}
+
+// ---- connections
+
+/// Takes a round trip, or fails after a second if the link is cut.
+void node_cluster::simulated_node::dial(const actors::endpoint& peer, const actors::dial_hints&) {
+  const auto& links = cluster_.network_;
+  const auto self = host_.id, other = cluster_.machine_at(peer.address);
+  if (links.is_cut(self, other) || links.is_cut(other, self))
+    return schedule(std::chrono::seconds(1),
+                    [this, peer] { runtime_.peers().on_dial_failed(peer, "timed out"); });
+  schedule(links.quality(self, other).delay + links.quality(other, self).delay,
+           [this, peer] { finish_dial(peer); });
+}
+
+void node_cluster::simulated_node::finish_dial(const actors::endpoint& peer) {
+  const auto other = cluster_.machine_at(peer.address);
+  auto* const remote = cluster_.node_at(other);
+  if (!remote)
+    return runtime_.peers().on_dial_failed(peer, "Connection refused");
+  const auto own_end = make_end(other);
+  const auto remote_end = remote->make_end(host_.id);
+  virtual_connection::join(own_end, remote_end);
+  cluster_.schedule_for(other, cluster_.now(), [remote, remote_end] {
+    remote->input([remote, remote_end] { remote->runtime_.peers().on_accepted(remote_end); });
+  });
+  runtime_.peers().on_dialed(peer, own_end);
+}
+
+/// The destructor closes the result, which then no longer refers to this object.
+std::shared_ptr<virtual_connection> node_cluster::simulated_node::make_end(replica_id remote) {
+  std::erase_if(ends_, [](const auto& end) { return end.expired() || end.lock()->is_closed(); });
+  auto end = std::make_shared<virtual_connection>(*cluster_.medium_, host_.id, remote, [this](auto action) {
+    input([this, due = std::move(action)] { due(runtime_.peers()); });
+  });
+  ends_.push_back(end);
+  return end;
+}
+
+void node_cluster::simulated_node::reset_connections() {
+  for (const auto& end : ends_)
+    if (const auto open = end.lock())
+      open->reset();
+}
+
+void node_cluster::simulated_node::silence_connections(bool inbound) {
+  for (const auto& end : ends_)
+    if (const auto open = end.lock())
+      open->silence(inbound);
+}
+
+} // namespace troupe::testkit
