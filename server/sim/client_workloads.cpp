@@ -25,7 +25,7 @@ replica_id workload_context::pick_node(random_source& rng, const std::set<replic
 task run_pipeline(conversation self) {
   auto& cluster = self.context.cluster;
   redis_client client(cluster, self.node);
-  for (const auto& next : workload_of(self.request).pipeline)
+  for (const auto& next : self.request.workload.pipeline)
     client.send(next);
   client.send({"ECHO", "end"});
   const auto replies = co_await client.replies();
@@ -36,7 +36,7 @@ task run_pipeline(conversation self) {
 
 task run_repeat(conversation self) {
   auto& cluster = self.context.cluster;
-  const auto& workload = workload_of(self.request);
+  const auto& workload = self.request.workload;
   const bool is_read = workload.pipeline.front()[0] == "GET";
   auto node = self.node;
   if (const auto leader = cluster.leader(); leader && self.rng.bernoulli(0.8))
@@ -75,7 +75,7 @@ task run_read_back(conversation self) {
 task run_local_commands(conversation self) {
   redis_client client(self.context.cluster, self.node);
   std::string bytes;
-  for (const auto& next : workload_of(self.request).pipeline) {
+  for (const auto& next : self.request.workload.pipeline) {
     self.context.may_unblock |= next.size() > 1 && next[1] == "UNBLOCK";
     bytes += wire::encode(next);
   }
@@ -91,7 +91,7 @@ task run_local_commands(conversation self) {
 task run_disconnect(conversation self) {
   redis_client client(self.context.cluster, self.node);
   std::string bytes;
-  for (const auto& next : workload_of(self.request).pipeline)
+  for (const auto& next : self.request.workload.pipeline)
     bytes += wire::encode(next);
   if (self.rng.bernoulli(0.5))
     bytes.resize(1 + self.rng.below(bytes.size()));

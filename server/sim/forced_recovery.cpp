@@ -171,7 +171,7 @@ std::vector<std::string> run_new_cluster(const server_cluster& old, restored_bac
 } // namespace
 } // namespace recovery_steps
 
-forced_recovery::forced_recovery(server_cluster& cluster, const schedule& plan, note_logger log)
+forced_recovery::forced_recovery(server_cluster& cluster, const server_schedule& plan, note_logger log)
     : cluster_(cluster), seed_(plan.seed), log_(std::move(log)),
       rng_(seed_, recovery_steps::moment_rng_stream), keeps_survivors_(rng_.bernoulli(0.25)),
       watcher_(watch_terms(cluster_.now() + plan.fault_phase)) {

@@ -6,8 +6,7 @@
 // The procedures may lose the writes that had reached no survivor, or that the operator leaves out. They may
 // keep writes that were never committed. Nothing else may differ.
 
-#include "server/sim/redis_client.hpp"
-#include "testkit/cluster/chaos/cluster_driver.hpp"
+#include "server/sim/server_chaos.hpp"
 
 namespace troupe::testkit::chaos {
 
@@ -15,7 +14,7 @@ class forced_recovery {
  public:
   /// Schedules the moments at which the cluster is lost. At each, it checks that the documented choice among
   /// any survivors keeps their committed entries. `cluster` must outlive this object.
-  forced_recovery(server_cluster& cluster, const schedule& plan, note_logger log);
+  forced_recovery(server_cluster& cluster, const server_schedule& plan, note_logger log);
   forced_recovery(const forced_recovery&) = delete;
   forced_recovery& operator=(const forced_recovery&) = delete;
 

@@ -42,7 +42,7 @@ bool is_anything_held(const server_cluster& cluster) {
 task run_job_queue(conversation self) {
   auto& context = self.context;
   auto& cluster = context.cluster;
-  const auto end = cluster.now() + workload_of(self.request).length;
+  const auto end = cluster.now() + self.request.workload.length;
   redis_client client(cluster, self.node);
   auto& delivered = context.jobs.sent.emplace_back();
   cluster.sockets().record_output(client.id(), delivered);

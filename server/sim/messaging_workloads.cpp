@@ -80,7 +80,7 @@ task consume(conversation self) {
   auto& context = self.context;
   const auto kind = one_of(self.rng, {list, two_lists, move, sorted_set, group, group, stream});
   const auto timeout = std::chrono::milliseconds(
-      workload_of(self.request).kind == workload_kind::wait_forever ? 0 : 1 + self.rng.below(1'500));
+      self.request.workload.kind == workload_kind::wait_forever ? 0 : 1 + self.rng.below(1'500));
   redis_client client(context.cluster, self.node);
   client.send(select_reserved_database);
   std::string last_id;

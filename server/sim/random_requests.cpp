@@ -3,13 +3,12 @@
 #include "server/actors/server.hpp"
 #include "server/resp/commands/command_table.hpp"
 #include "server/sim/command_generator.hpp"
-#include "server/sim/server_chaos.hpp"
 #include "server/sim/site.hpp"
+#include "server/sim/workloads.hpp"
 #include "server/store/commands/blocking.hpp"
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/rdb/payload.hpp"
 #include "server/store/replicated_settings.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
 
 #include <fmt/format.h>
 
@@ -145,15 +144,15 @@ class request_source {
  private:
   /// Any command may get -BUSY, even SELECT. The other workloads would then check the wrong keys.
   void choose_slow_script_workloads() {
-    using enum workload_kind;
+    using namespace workload_kind;
     workloads_ = {slow_script, slow_script, scripts, pipeline, pipeline, pipeline, disconnect};
     may_flush_all_ = false;
   }
 
   /// Varies the mix between runs, like that of the faults.
   void choose_workloads() {
-    using enum workload_kind;
-    const auto add = [this](std::initializer_list<workload_kind> kinds, std::size_t weight) {
+    using namespace workload_kind;
+    const auto add = [this](std::initializer_list<workload_type> kinds, std::size_t weight) {
       for (; weight > 0; --weight)
         workloads_.insert(workloads_.end(), kinds);
     };
@@ -223,7 +222,7 @@ class request_source {
   command_generator generator_;
   bool may_flush_all_;
   bool allows_stale_reads_;              ///< when the run begins
-  std::vector<workload_kind> workloads_; ///< a kind occurs as often as its weight
+  std::vector<workload_type> workloads_; ///< a kind occurs as often as its weight
   command_list favourites_;
 };
 
@@ -244,28 +243,23 @@ server_settings random_settings(random_source& rng) {
   return settings;
 }
 
-planned_request plan_request(random_source& rng, const schedule& plan, duration at,
-                             planned_workload workload) {
-  planned_request request;
-  request.at = at;
-  request.client = first_client;
-  request.to = {static_cast<std::uint16_t>(rng.below(plan.setup.replicas))};
-  request.retry.retry_after = 0s;
+planned_conversation plan_request(random_source& rng, const server_schedule& plan, duration at,
+                                  planned_workload workload) {
+  const replica_id to{static_cast<std::uint16_t>(rng.below(plan.setup.replicas))};
   workload.seed = rng.below(UINT64_MAX);
-  request.workload = std::move(workload);
-  return request;
+  return {0, at, to, std::move(workload)};
 }
 
 /// A lease exists only while reads arrive, so a steady reader and a writer start just before some of the
 /// faults that replace a leader. Unless the setting is pinned, it may change under their load.
-void add_steady_clients(const schedule& plan, std::vector<planned_request>& all) {
+void add_steady_clients(const server_schedule& plan, std::vector<planned_conversation>& all) {
   constexpr std::uint64_t steady_client_rng_stream = 331;
   constexpr std::size_t max_faults = 3;
   random_source rng(plan.seed, steady_client_rng_stream);
   const bool may_switch = plan.read_consistency.empty() && rng.bernoulli(0.5);
   std::vector<duration> times;
   for (const auto& spec : plan.faults)
-    if (spec.targets_leader || spec.kind == fault_kind::transfer)
+    if (spec.targets_leader || spec.is<transfer_fault>())
       times.push_back(spec.at);
   for (std::size_t n = 0; n < std::min(max_faults, times.size()); ++n) {
     const auto start = std::max<duration>(rng.pick(times) - 100ms, 0ms);
@@ -282,8 +276,8 @@ void add_steady_clients(const schedule& plan, std::vector<planned_request>& all)
   }
 }
 
-void add_on_every_node(random_source& rng, const schedule& plan, duration at,
-                       const planned_workload& workload, std::vector<planned_request>& all) {
+void add_on_every_node(random_source& rng, const server_schedule& plan, duration at,
+                       const planned_workload& workload, std::vector<planned_conversation>& all) {
   for (std::size_t node = 0; node < plan.setup.replicas; ++node) {
     all.push_back(plan_request(rng, plan, at, workload));
     all.back().to = replica_id{static_cast<std::uint16_t>(node)};
@@ -292,24 +286,24 @@ void add_on_every_node(random_source& rng, const schedule& plan, duration at,
 
 /// A node that can send but not receive lets a write time out although it is committed. Random requests
 /// rarely meet a fault that is long enough, so such a fault starts with a write through each node.
-void add_read_back_clients(const schedule& plan, std::vector<planned_request>& all) {
+void add_read_back_clients(const server_schedule& plan, std::vector<planned_conversation>& all) {
   constexpr std::uint64_t read_back_rng_stream = 341;
   random_source rng(plan.seed, read_back_rng_stream);
   for (const auto& spec : plan.faults)
-    if (spec.kind == fault_kind::one_way && spec.length > plan.request_timeout)
+    if (spec.is<one_way_fault>() && spec.length > plan.settings.timeouts.request)
       add_on_every_node(rng, plan, spec.at + 1ms, {workload_kind::read_back}, all);
 }
 
 /// A stale read is too old only on a node that has been cut off for an election timeout, since before a write
 /// to its key. And that node must have no timed-out write yet. Random requests rarely meet this window.
-void add_late_stale_reads(const schedule& plan, std::vector<planned_request>& all) {
+void add_late_stale_reads(const server_schedule& plan, std::vector<planned_conversation>& all) {
   constexpr std::uint64_t stale_read_rng_stream = 361;
   random_source rng(plan.seed, stale_read_rng_stream);
-  const duration election = settings_of(plan).timeouts.election;
+  const duration election = plan.settings.timeouts.election;
   const planned_workload write{workload_kind::pipeline, {command{"INCR", "late"}}};
   const planned_workload read{workload_kind::pipeline, {command{"READONLY"}, command{"GET", "late"}}};
   for (const auto& spec : plan.faults) {
-    const bool cuts_off = spec.kind == fault_kind::partition || spec.kind == fault_kind::one_way;
+    const bool cuts_off = spec.is<partition_fault>() || spec.is<one_way_fault>();
     if (!cuts_off || spec.length <= election * 3 / 2)
       continue;
     add_on_every_node(rng, plan, spec.at + 1ms, write, all);
@@ -321,16 +315,18 @@ void add_late_stale_reads(const schedule& plan, std::vector<planned_request>& al
 
 /// Starts each longer throttle with a write that occupies a link for up to three election timeouts. Random
 /// values are too small to hold up a heartbeat. The key is deleted at once, which keeps the snapshots cheap.
-void add_large_writes(const schedule& plan, std::vector<planned_request>& all) {
+void add_large_writes(const server_schedule& plan, std::vector<planned_conversation>& all) {
   constexpr std::uint64_t large_write_rng_stream = 371;
   constexpr double max_bytes = 200'000;
   random_source rng(plan.seed, large_write_rng_stream);
-  const duration election = settings_of(plan).timeouts.election;
+  const duration election = plan.settings.timeouts.election;
   for (const auto& spec : plan.faults) {
-    if (spec.kind != fault_kind::throttle || spec.scope == link_scope::clients ||
-        spec.length < election / 2 || plan.setup.replicas == 1)
+    const auto* const throttle = std::get_if<throttle_fault>(&spec.kind);
+    if (!throttle || throttle->scope == link_scope::clients || spec.length < election / 2 ||
+        plan.setup.replicas == 1)
       continue;
-    const auto bytes = static_cast<double>(spec.bandwidth) * in_seconds(uniform(rng, election, 3 * election));
+    const auto bytes =
+        static_cast<double>(throttle->effect.bandwidth) * in_seconds(uniform(rng, election, 3 * election));
     const command write{"SET", "large",
                         std::string(static_cast<std::size_t>(std::min(bytes, max_bytes)), 'x')};
     all.push_back(
@@ -339,7 +335,7 @@ void add_large_writes(const schedule& plan, std::vector<planned_request>& all) {
 }
 
 /// A pop is held for only a few milliseconds, so workers on all nodes start just before some of the faults.
-void add_job_workers(const schedule& plan, std::vector<planned_request>& all) {
+void add_job_workers(const server_schedule& plan, std::vector<planned_conversation>& all) {
   constexpr std::uint64_t job_queue_rng_stream = 354;
   constexpr std::size_t bursts = 3;
   random_source rng(plan.seed, job_queue_rng_stream);
@@ -353,7 +349,7 @@ void add_job_workers(const schedule& plan, std::vector<planned_request>& all) {
 }
 
 /// Gives some clusters a list of preferred leaders. The real delay would outlast the faults.
-void choose_preferred_leaders(const schedule& plan, server_settings& settings) {
+void choose_preferred_leaders(const server_schedule& plan, server_settings& settings) {
   constexpr std::uint64_t preference_rng_stream = 391;
   random_source rng(plan.seed, preference_rng_stream);
   if (plan.setup.replicas == 1 || !rng.bernoulli(0.3))
@@ -364,7 +360,7 @@ void choose_preferred_leaders(const schedule& plan, server_settings& settings) {
 }
 
 /// Changes the preferred leader shortly before some of the faults, so that they meet a transfer.
-void add_preference_changes(const schedule& plan, std::vector<planned_request>& all) {
+void add_preference_changes(const server_schedule& plan, std::vector<planned_conversation>& all) {
   constexpr std::uint64_t preference_change_rng_stream = 392;
   random_source rng(plan.seed, preference_change_rng_stream);
   for (auto count = plan.faults.empty() ? 0 : rng.below(5); count > 0; --count) {
@@ -378,10 +374,10 @@ void add_preference_changes(const schedule& plan, std::vector<planned_request>& 
 
 } // namespace
 
-void set_random_server_setup(random_source& rng, schedule& plan) {
+void set_random_server_setup(random_source& rng, server_schedule& plan) {
   constexpr std::uint64_t max_drift_ppm = 500; // the limit of NTP
   auto& setup = plan.setup;
-  auto& settings = plan.settings.emplace<server_settings>(random_settings(rng));
+  auto& settings = plan.settings = random_settings(rng);
   setup.seed = plan.seed;
   setup.replicas = one_of<std::size_t>(rng, {1, 1, 3, 3, 3, 3, 3, 3, 3, 5});
   using enum cluster_origin;
@@ -422,36 +418,38 @@ void set_random_server_setup(random_source& rng, schedule& plan) {
   setup.network.jitter = uniform(rng, 0us, 2 * setup.network.delay);
   setup.client_network = setup.network;
   setup.storage_latency = uniform(rng, 50us, 5ms);
+  setup.durable = true;
+  plan.fault_phase = uniform(rng, 2s, 12s) + (settings.origin == founding ? settings.founding_delay : 0s);
+  constexpr std::uint64_t memory_rng_stream = 353;
+  if (random_source choice(plan.seed, memory_rng_stream); choice.bernoulli(0.3))
+    settings.memory_faults = {plan.fault_phase, one_of<duration>(choice, {5ms, 200ms, 2'000ms}),
+                              choice.below(UINT32_MAX)};
 }
 
-std::vector<planned_request> random_server_requests(random_source& rng, const schedule& plan) {
-  request_source source(rng, settings_of(plan));
-  std::vector<planned_request> all(uniform(rng, std::uint64_t{10}, std::uint64_t{120}));
+std::vector<planned_conversation> random_server_requests(random_source& rng, const server_schedule& plan) {
+  request_source source(rng, plan.settings);
+  std::vector<planned_conversation> all(uniform(rng, std::uint64_t{10}, std::uint64_t{120}));
   duration previous{0};
   for (auto& request : all) {
     // Bursts make requests overlap.
     request.at = previous = rng.bernoulli(0.4)
                                 ? std::min(previous + uniform(rng, 0ms, 10ms), plan.fault_phase)
                                 : uniform(rng, 0ms, plan.fault_phase);
-    request.client = first_client;
     request.to = {static_cast<std::uint16_t>(rng.below(plan.setup.replicas))};
-    request.retry.retry_after = 0s;
     request.workload = source.next_workload();
   }
   if (rng.bernoulli(0.03)) // rare, because it takes as long as the rest of a run
-    all.front().workload = planned_workload{workload_kind::slow_reader, {}, workload_of(all.front()).seed};
+    all.front().workload = planned_workload{workload_kind::slow_reader, {}, all.front().workload.seed};
   add_steady_clients(plan, all);
   add_read_back_clients(plan, all);
   add_large_writes(plan, all);
-  if (settings_of(plan).allows_stale_reads)
+  if (plan.settings.allows_stale_reads)
     add_late_stale_reads(plan, all);
   if (source.keeps_reserved_keys())
     add_job_workers(plan, all);
-  if (!settings_of(plan).preferred_leaders.empty())
+  if (!plan.settings.preferred_leaders.empty())
     add_preference_changes(plan, all);
-  std::ranges::stable_sort(all, {}, &planned_request::at);
-  for (std::size_t i = 0; i < all.size(); ++i)
-    all[i].number = i;
+  sort_and_number(all);
   return all;
 }
 

@@ -3,11 +3,11 @@
 #include "server/router/state_machine.hpp"
 #include "server/sim/bulk_job.hpp"
 #include "server/sim/forced_recovery.hpp"
-#include "server/sim/server_chaos.hpp"
-#include "server/sim/server_nodes.hpp"
 #include "server/sim/short_memory.hpp"
 #include "server/sim/slow_uplink.hpp"
 #include "server/sim/small_disks.hpp"
+#include "server/sim/workloads.hpp"
+#include "testkit/cluster/chaos/one_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 
@@ -19,57 +19,11 @@ constexpr std::uint64_t driver_rng_stream = 303;
 constexpr std::uint64_t repair_rng_stream = 304;
 constexpr std::uint64_t small_disk_rng_stream = 353;
 
-task start_workload(conversation self) {
-  switch (workload_of(self.request).kind) {
-  case workload_kind::pipeline:
-    return run_pipeline(std::move(self));
-  case workload_kind::local_commands:
-    return run_local_commands(std::move(self));
-  case workload_kind::counter:
-    return run_counter(std::move(self));
-  case workload_kind::lock:
-    return run_lock(std::move(self));
-  case workload_kind::read_write:
-    return run_read_write(std::move(self));
-  case workload_kind::watch:
-    return run_watch(std::move(self));
-  case workload_kind::stale_reads:
-    return run_stale_reads(std::move(self));
-  case workload_kind::scripts:
-    return run_scripts(std::move(self));
-  case workload_kind::slow_script:
-    return run_slow_script(std::move(self));
-  case workload_kind::produce:
-    return run_produce(std::move(self));
-  case workload_kind::consume:
-  case workload_kind::wait_forever:
-    return run_consume(std::move(self));
-  case workload_kind::pause_clients:
-    return run_pause_clients(std::move(self));
-  case workload_kind::publish:
-    return run_publish(std::move(self));
-  case workload_kind::subscribe:
-    return run_subscribe(std::move(self));
-  case workload_kind::cache:
-    return run_cache(std::move(self));
-  case workload_kind::slow_reader:
-    return run_slow_reader(std::move(self));
-  case workload_kind::oversized:
-    return run_oversized(std::move(self));
-  case workload_kind::permissions:
-    return run_permissions(std::move(self));
-  case workload_kind::revocation:
-    return run_revocation(std::move(self));
-  case workload_kind::repeat:
-    return run_repeat(std::move(self));
-  case workload_kind::read_back:
-    return run_read_back(std::move(self));
-  case workload_kind::job_queue:
-    return run_job_queue(std::move(self));
-  case workload_kind::disconnect:
-    break;
-  }
-  return run_disconnect(std::move(self));
+std::string abbreviate(const command& request) {
+  constexpr std::size_t max_bytes = 1'000, shown_bytes = 40;
+  const auto text = to_string(request);
+  return text.size() <= max_bytes ? text
+                                  : fmt::format("{}... ({} bytes)", text.substr(0, shown_bytes), text.size());
 }
 
 std::size_t count_pending(std::list<task>& tasks) {
@@ -79,20 +33,21 @@ std::size_t count_pending(std::list<task>& tasks) {
 
 class server_driver final : public cluster_driver {
  public:
-  server_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
-      : seed_(plan.seed),
-        has_faults_(!plan.faults.empty() || settings_of(plan).origin == cluster_origin::growth),
+  server_driver(const server_schedule& plan, trace::recorder* recorder, note_logger log)
+      : seed_(plan.seed), has_faults_(!plan.faults.empty() || plan.settings.origin == cluster_origin::growth),
         cluster_(cluster_options_of(plan, recorder)), nodes_(context_, {plan.seed, repair_rng_stream}, log),
         recovery_(cluster_, plan, std::move(log)) {}
 
-  node_driver& nodes() override { return nodes_; }
+  server_nodes& nodes() override { return nodes_; }
+  duration longest_attempt() const override { return cluster_.settings().timeouts.request; }
 
-  void submit(const planned_request& request) override {
-    random_source rng(workload_of(request).seed, 0);
+  void submit(const planned_conversation& request) {
+    random_source rng(request.workload.seed, 0);
     const auto node = cluster_.running(request.to) ? request.to : context_.pick_node(rng);
-    const bool is_endless = workload_of(request).kind == workload_kind::wait_forever ||
-                            workload_of(request).kind == workload_kind::subscribe;
-    (is_endless ? endless_ : requests_).push_back(start_workload({context_, request, node, rng}));
+    const bool is_endless = request.workload.kind == workload_kind::wait_forever ||
+                            request.workload.kind == workload_kind::subscribe;
+    (is_endless ? endless_ : requests_)
+        .push_back(request.workload.kind.start({context_, request, node, rng}));
   }
 
   /// Ordinary requests do not prove availability, because an error completes them.
@@ -205,10 +160,10 @@ class server_driver final : public cluster_driver {
 
 } // namespace
 
-server_cluster_options cluster_options_of(const schedule& plan, trace::recorder* recorder) {
+server_cluster_options cluster_options_of(const server_schedule& plan, trace::recorder* recorder) {
   return {.replicas = plan.setup.replicas,
           .seed = plan.seed,
-          .server = settings_of(plan),
+          .server = plan.settings,
           .network = plan.setup.network,
           .client_network = plan.setup.client_network,
           .clock_rates = plan.setup.clock_rates,
@@ -217,9 +172,16 @@ server_cluster_options cluster_options_of(const schedule& plan, trace::recorder*
           .recorder = recorder};
 }
 
-std::unique_ptr<cluster_driver> make_server_driver(const schedule& plan, trace::recorder* recorder,
-                                                   note_logger log) {
-  return std::make_unique<server_driver>(plan, recorder, std::move(log));
+std::string server_schedule::describe(const planned_conversation& request) {
+  const auto& workload = request.workload;
+  auto text = fmt::format("{} on {}", workload.kind.name, to_string(request.to));
+  for (const auto& next : workload.pipeline)
+    text += fmt::format("{} {}", &next == &workload.pipeline.front() ? ':' : ';', abbreviate(next));
+  return text;
+}
+
+run_result server_schedule::run(const event_logger& logger, trace::recorder* recorder) const {
+  return run_one_cluster<server_driver>(*this, logger, recorder);
 }
 
 } // namespace troupe::testkit::chaos

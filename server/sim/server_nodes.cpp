@@ -1,7 +1,7 @@
 #include "server/sim/server_nodes.hpp"
 
 #include "server/router/state_machine.hpp"
-#include "server/sim/member_copies.hpp"
+#include "server/sim/workloads.hpp"
 
 #include <fmt/format.h>
 
@@ -29,13 +29,6 @@ bool leader_notices(const server_cluster& cluster, replica_id leader, const dire
          });
 }
 
-void silence_connections(server_cluster& cluster, const std::vector<replica_id>& targets, bool is_inbound) {
-  for (const auto target : targets)
-    for (const auto other : cluster.ids())
-      is_inbound ? cluster.silence_peer_connection(other, target)
-                 : cluster.silence_peer_connection(target, other);
-}
-
 } // namespace
 
 server_nodes::server_nodes(workload_context& context, random_source rng, note_logger log)
@@ -49,8 +42,7 @@ std::string server_nodes::describe_message(replica_id from, replica_id to, std::
 }
 
 bool server_nodes::is_restored() const {
-  return !is_repairing() && std::ranges::all_of(quiet_faults_, &task::is_done) &&
-         std::ranges::all_of(copies_, &task::is_done) && cluster_.has_full_membership();
+  return !is_repairing() && std::ranges::all_of(courses_, &task::is_done) && cluster_.has_full_membership();
 }
 
 void server_nodes::count_requests(run_result& result) const {
@@ -58,40 +50,31 @@ void server_nodes::count_requests(run_result& result) const {
     ++(request.return_time == replay::observation::never_returned ? result.abandoned : result.completed);
 }
 
-void server_nodes::inject(const fault& spec, const std::vector<replica_id>& targets) {
-  const auto target = targets.front();
-  if (spec.kind == fault_kind::upgrade)
-    return upgrade_from(target);
-  if (spec.kind == fault_kind::reconnect && spec.number % 2 == 1 && cluster_.leader())
-    return cluster_.reset_peer_connection(*cluster_.leader(), target);
-  if (spec.kind == fault_kind::reconnect)
-    return cluster_.reset_peer_connections(target);
-  if (spec.kind == fault_kind::silence)
-    return silence_connections(cluster_, targets, spec.inbound);
-  if (spec.kind == fault_kind::copy)
-    return copies_.push_back(run_copies(cluster_, targets, {spec.bit, 0}, log_));
-  const bool has_peers = cluster_.ids().size() >= 3;
-  if (spec.kind == fault_kind::rollback && has_peers)
-    return quiet_faults_.push_back(roll_back(spec));
-  if (spec.kind == fault_kind::unmount && has_peers)
-    return quiet_faults_.push_back(unmount_majority(spec));
-  const bool is_disk_loss = spec.kind == fault_kind::membership && spec.role != member_role::none;
-  if (is_disk_loss && has_peers && is_founding()) {
-    has_lost_disk_ = true;
-    return lose_disk(target);
-  }
-  if (is_repairing() || (!has_peers && spec.kind != fault_kind::corruption))
-    return log_(fmt::format("f{} is skipped", spec.number));
-  has_lost_disk_ = true; // founders may be damaged before their first election, but only one of them
-  if (spec.kind == fault_kind::membership && spec.role == member_role::none) {
-    repair_ = may_replace_several() && rng_.bernoulli(0.5) ? replace_several() : replace(target);
-    return;
-  }
-  spec.kind == fault_kind::corruption ? corrupt(target, spec.bit) : lose_disk(target);
-  repair_ = await_membership();
+void server_nodes::reset_connections(const injected_fault& spec) {
+  if (spec.number % 2 == 1 && cluster_.leader())
+    return cluster_.reset_peer_connection(*cluster_.leader(), spec.target());
+  cluster_.reset_peer_connections(spec.target());
 }
 
-/// Upgrades the first node from `target` on that needs it.
+void server_nodes::silence_connections(replica_id id, bool is_inbound) {
+  for (const auto other : cluster_.ids())
+    is_inbound ? cluster_.silence_peer_connection(other, id) : cluster_.silence_peer_connection(id, other);
+}
+
+void server_nodes::change_membership(const injected_fault& spec, member_role role) {
+  const bool is_early_loss = role != member_role::none && is_founding();
+  if (!has_peers() || (is_repairing() && !is_early_loss))
+    return spec.note("is skipped");
+  has_lost_disk_ = true;
+  if (role == member_role::none) {
+    repair_ = may_replace_several() && rng_.bernoulli(0.5) ? replace_several() : replace(spec.target());
+    return;
+  }
+  lose_disk(spec.target());
+  if (!is_early_loss)
+    repair_ = await_membership();
+}
+
 void server_nodes::upgrade_from(replica_id target) {
   if (cluster_.is_founding()) // the checkers know the first entries in advance, and those hold the versions
     return;
@@ -137,7 +120,11 @@ void server_nodes::lose_disk(replica_id node) {
 }
 
 /// A node without peers refuses to start, and the cluster then undoes the damage.
-void server_nodes::corrupt(replica_id node, std::uint64_t selector) {
+void server_nodes::corrupt(const injected_fault& spec, std::uint64_t selector) {
+  if (is_repairing())
+    return spec.note("is skipped");
+  has_lost_disk_ = true; // founders may be damaged before their first election, but only one of them
+  const auto node = spec.target();
   cluster_.clear_disk_faults(node);
   if (selector % 4 == 0) {
     cluster_.shut_down(node);
@@ -147,6 +134,7 @@ void server_nodes::corrupt(replica_id node, std::uint64_t selector) {
     cluster_.try_flip_bit(node, selector / 4);
   }
   cluster_.start(node);
+  repair_ = await_membership();
 }
 
 /// Removes a node and, once it has stopped, lets its machine join under a new name.
@@ -200,9 +188,11 @@ bool server_nodes::is_quiet() const {
          cluster_.established_leader() && cluster_.has_converged();
 }
 
-task server_nodes::roll_back(const fault& spec) {
+task server_nodes::roll_back(const injected_fault& spec) {
+  if (!has_peers())
+    co_return spec.note("is skipped");
   auto nodes = cluster_.ids();
-  std::rotate(nodes.begin(), nodes.begin() + spec.targets.front().value, nodes.end());
+  std::rotate(nodes.begin(), nodes.begin() + spec.target().value, nodes.end());
   std::vector<directory_copy> copies;
   // A copy in which the node is the only voter would elect itself before any peer could notice the rollback.
   for (const auto node : nodes)
@@ -222,10 +212,10 @@ task server_nodes::roll_back(const fault& spec) {
                            : leader_notices(cluster_, leader, any);
   });
   if (copy == copies.end())
-    co_return log_(fmt::format("f{} is skipped", spec.number));
+    co_return spec.note("is skipped");
   const auto node = copy->node;
   const auto lost_index = cluster_.core(node).log().last_index();
-  log_(fmt::format("f{} rolls back {}", spec.number, to_string(node)));
+  spec.note("rolls back " + to_string(node));
   needs_quiet_ = true;
   cluster_.crash(node);
   cluster_.restore_disk(node, std::move(copy->files));
@@ -242,16 +232,18 @@ task server_nodes::roll_back(const fault& spec) {
 
 /// The empty nodes must not found a cluster, although they are a majority, or even all listed nodes. The
 /// leader may still log a request to join, which then takes effect after the volumes are back.
-task server_nodes::unmount_majority(const fault& spec) {
+task server_nodes::unmount_majority(const injected_fault& spec) {
+  if (!has_peers())
+    co_return spec.note("is skipped");
   while (!is_quiet() || !cluster_.has_full_membership())
     co_await delay(cluster_, repair_poll_interval);
   auto nodes = cluster_.ids();
   // A lone node has no list, and is its own majority.
   const auto listed = std::max<std::size_t>(listed_node_count(cluster_.settings(), nodes.size()), 1);
-  std::rotate(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(spec.targets.front().value % listed),
+  std::rotate(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(spec.target().value % listed),
               nodes.begin() + static_cast<std::ptrdiff_t>(listed));
   nodes.resize(nodes.size() / 2 + 1);
-  log_(fmt::format("f{} unmounts the volumes of {} nodes", spec.number, nodes.size()));
+  spec.note(fmt::format("unmounts the volumes of {} nodes", nodes.size()));
   needs_quiet_ = true;
   for (const auto node : nodes)
     cluster_.unmount(node);

@@ -1,14 +1,17 @@
 #pragma once
-// The nodes of one server cluster in a chaos run, with the faults that only servers know.
+// The nodes of one server cluster in a chaos run, and how they suffer the faults of server_faults.hpp.
 //
 // After a removal, a lost disk, corruption or a rollback, a server needs a new id. One node loses its data
 // at a time, which keeps a majority intact, but several may be removed at once. A fault that comes due during
 // a repair is skipped. Only unmounted volumes affect a majority, and they come back.
 
-#include "server/sim/workloads.hpp"
-#include "testkit/cluster/chaos/cluster_driver.hpp"
+#include "server/sim/redis_client.hpp"
+#include "testkit/cluster/api/members.hpp"
+#include "testkit/cluster/chaos/fault_injector.hpp"
 
 namespace troupe::testkit::chaos {
+
+struct workload_context;
 
 class server_nodes final : public node_driver {
  public:
@@ -21,8 +24,6 @@ class server_nodes final : public node_driver {
   }
   std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override;
 
-  /// @param spec  must outlive this object
-  void inject(const fault& spec, const std::vector<replica_id>& targets) override;
   void on_faults_changed(bool is_any_active) override {
     quiet_since_ = is_any_active ? never : cluster_.now();
   }
@@ -34,19 +35,29 @@ class server_nodes final : public node_driver {
   /// Adds the requests that these nodes have received to the result's counts.
   void count_requests(run_result& result) const;
 
- private:
+  // ---- faults
+
+  /// Keeps a fault that takes its own course. `is_restored` waits for its end.
+  void add(task course) { courses_.push_back(std::move(course)); }
+  void reset_connections(const injected_fault& spec);
+  void silence_connections(replica_id id, bool is_inbound);
+  void change_membership(const injected_fault& spec, member_role role);
+  void corrupt(const injected_fault& spec, std::uint64_t selector);
   void upgrade_from(replica_id target);
+  /// These two wait until no other fault is active.
+  task roll_back(const injected_fault& spec);
+  task unmount_majority(const injected_fault& spec);
+
+ private:
   task form_cluster();
   task await_membership();
   task replace(replica_id node);
   task replace_several();
   bool may_replace_several() const;
-  task roll_back(const fault& spec);
-  task unmount_majority(const fault& spec);
   void lose_disk(replica_id node);
-  void corrupt(replica_id node, std::uint64_t selector);
   bool is_quiet() const;
   bool is_founding() const;
+  bool has_peers() const { return cluster_.ids().size() >= 3; }
   bool is_repairing() const { return !repair_.is_done(); }
 
   workload_context& context_;
@@ -55,10 +66,9 @@ class server_nodes final : public node_driver {
   note_logger log_;
   instant quiet_since_; ///< `never` while a fault is active
   bool needs_quiet_ = false;
-  bool has_lost_disk_ = false;   ///< while founding
-  task repair_;                  ///< the latest; at first, the nodes that have to join
-  std::list<task> quiet_faults_; ///< these wait until no other fault is active
-  std::list<task> copies_;
+  bool has_lost_disk_ = false; ///< while founding
+  task repair_;                ///< the latest; at first, the nodes that have to join
+  std::list<task> courses_;
 };
 
 } // namespace troupe::testkit::chaos

@@ -7,7 +7,6 @@
 
 #include "server/sim/redis_client.hpp"
 #include "server/sim/server_chaos.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
 
 #include <list>
 
@@ -80,7 +79,7 @@ struct workload_context {
 /// A request that is being run. Passed by value, because it must live as long as the coroutine.
 struct conversation {
   workload_context& context;
-  const planned_request& request;
+  const planned_conversation& request;
   replica_id node; ///< where it connects
   random_source rng;
 };
@@ -182,5 +181,20 @@ task check_subscriber_counts(workload_context& context);
 /// Each subscriber has received the messages in log order, without gaps or repetitions, for as long as its
 /// connection was open.
 void check_subscribers(workload_context& context, const std::vector<server_history::logged_publication>& log);
+
+namespace workload_kind {
+inline constexpr workload_type pipeline{"pipeline", run_pipeline},
+    local_commands{"local commands", run_local_commands}, counter{"counter", run_counter},
+    lock{"lock", run_lock}, read_write{"read and write", run_read_write}, watch{"watch", run_watch},
+    stale_reads{"stale reads", run_stale_reads}, scripts{"scripts", run_scripts},
+    slow_script{"slow script", run_slow_script}, produce{"produce", run_produce},
+    consume{"consume", run_consume}, wait_forever{"wait forever", run_consume},
+    pause_clients{"pause clients", run_pause_clients}, publish{"publish", run_publish},
+    subscribe{"subscribe", run_subscribe}, cache{"cache", run_cache},
+    slow_reader{"slow reader", run_slow_reader}, oversized{"oversized command", run_oversized},
+    permissions{"permissions", run_permissions}, revocation{"revocation", run_revocation},
+    repeat{"repeat", run_repeat}, read_back{"read back", run_read_back},
+    job_queue{"job queue", run_job_queue}, disconnect{"disconnect", run_disconnect};
+} // namespace workload_kind
 
 } // namespace troupe::testkit::chaos

@@ -1,7 +1,7 @@
 #include "server/tools/chaos_command.hpp"
 
 #include "app/sim/commands/chaos_session.hpp"
-#include "server/sim/server_chaos.hpp"
+#include "server/sim/shards/sharded_chaos.hpp"
 
 #include <fmt/format.h>
 
@@ -16,12 +16,18 @@ struct server_chaos {
 };
 
 int run_servers(const server_chaos& given) {
-  sim::chaos_subject servers{.unanswered_label = "failed or timed out", .is_traceable = given.shards == 0};
-  if (!servers.is_traceable && !(given.shared.trace.empty() && given.shared.html.empty()))
+  if (given.shards > 0 && !(given.shared.trace.empty() && given.shared.html.empty()))
     throw app::usage_error("--trace and --html cannot be combined with --shards; use --verbose");
-  servers.schedules.target = &testkit::chaos::server_target();
-  servers.schedules.shards = given.shards;
-  servers.schedules.read_consistency = given.read_consistency;
+  const auto generate = [&](std::uint64_t seed, const testkit::chaos::schedule_options& options) {
+    return given.shards > 0
+               ? sim::chaos_plan::of(
+                     generate_sharded_schedule(seed, given.shards, options, given.read_consistency))
+               : sim::chaos_plan::of(generate_server_schedule(seed, options, given.read_consistency));
+  };
+  sim::chaos_subject servers{.generate = generate,
+                             .fault_names = testkit::chaos::fault_names<testkit::chaos::server_fault_kind>(),
+                             .unanswered_label = "failed or timed out",
+                             .has_shards = given.shards > 0};
   if (given.shards > 0)
     servers.replay_arguments += fmt::format(" --shards {}", given.shards);
   if (!given.read_consistency.empty())
@@ -38,7 +44,7 @@ void add_chaos_command(CLI::App& app, int& status) {
                                 {.example = "troupe-server-tools chaos --runs 20 --faults crash,partition",
                                  .default_jobs = "1",
                                  .default_seconds = "2 to 12, or 2 to 7 with --shards",
-                                 .faults = sim::list_faults(testkit::chaos::server_target())});
+                                 .faults = testkit::chaos::fault_names<testkit::chaos::server_fault_kind>()});
   command.add_flag("--server")->group(""); // `scripts/run chaos --server` passes it on
   command.add_option("--shards", given->shards, "Run this many shards, and move slots between them")
       ->check(CLI::Range(std::size_t{2}, std::size_t{8}));

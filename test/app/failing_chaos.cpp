@@ -8,7 +8,7 @@ namespace {
 
 using namespace troupe;
 
-testkit::chaos::run_result run_with_oversized_request(const testkit::chaos::schedule& schedule,
+testkit::chaos::run_result run_with_oversized_request(const testkit::chaos::replica_schedule& schedule,
                                                       const testkit::chaos::event_logger& logger,
                                                       trace::recorder* recorder) {
   auto failing = schedule;

@@ -7,7 +7,6 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/fault_injector.cpp
     chaos/member_changes.cpp
     chaos/replica_driver.cpp
-    chaos/schedule_text.cpp
     chaos/steady_state_checker.cpp
     chaos/run.cpp
     chaos/run_monitor.cpp

@@ -3,9 +3,8 @@
 #include "protocol/quote.hpp"
 #include "protocol/typed/print.hpp"
 #include "testkit/cluster/chaos/in_order.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
-#include "testkit/cluster/chaos/upgrades.hpp"
 
 #include <fmt/format.h>
 
@@ -18,7 +17,7 @@ namespace troupe::testkit {
 
 namespace {
 
-/// Distinct from the streams in chaos/schedule.cpp.
+/// Distinct from the streams of the schedule.
 constexpr std::uint64_t command_rng_stream = 208;
 constexpr std::uint64_t log_clock_rng_stream = 209;
 /// With a previous program, one run in so many still founds its cluster with the new one.
@@ -31,38 +30,34 @@ constexpr std::string_view sequence_prefix = "sequence:";
 
 /// The faults and requests of a run, and how they are executed.
 struct trial {
-  chaos::schedule plan;
+  chaos::node_schedule plan;
   bool is_sequence = false; ///< see `as_sequence`
 
   std::size_t size() const { return plan.faults.size() + plan.requests.size(); }
   std::string keep() const {
-    return std::string(is_sequence ? sequence_prefix : "") + chaos::selection_of(plan);
+    return std::string(is_sequence ? sequence_prefix : "") + chaos::items_of(plan).text();
   }
 };
 
 /// Lets minutes to months of log time pass in half of the runs, whose requests span at most 20 s. The steps
 /// of one run have one scale, so that a lease of any length is seen both shortly before and after its end.
-void add_log_clock_steps(chaos::schedule& plan) {
+void add_log_clock_steps(chaos::node_schedule& plan) {
   using namespace std::chrono_literals;
   random_source rng(plan.seed, log_clock_rng_stream);
   if (rng.bernoulli(0.5))
     return;
   const auto longest = chaos::one_of<duration>(rng, {2min, 20min, 3h, 48h, 30 * 24h});
   for (auto count = 1 + rng.below(chaos::one_of<std::uint64_t>(rng, {3, 10, 30})); count > 0; --count) {
-    chaos::fault step;
-    step.number = plan.faults.size();
-    step.kind = chaos::fault_kind::log_clock_step;
-    step.at = chaos::uniform(rng, 0s, plan.fault_phase);
-    step.skew = std::chrono::ceil<std::chrono::milliseconds>(chaos::uniform(rng, 1s, longest));
-    plan.faults.push_back(std::move(step));
+    const auto at = chaos::uniform(rng, 0s, plan.fault_phase);
+    const auto step = std::chrono::ceil<std::chrono::milliseconds>(chaos::uniform(rng, 1s, longest));
+    plan.faults.push_back({.number = plan.faults.size(), .at = at, .kind = chaos::log_clock_fault{step}});
   }
-  std::ranges::stable_sort(plan.faults, {}, &chaos::fault::at);
+  std::ranges::stable_sort(plan.faults, {}, &chaos::node_fault::at);
 }
 
 /// The node's schedule for this seed, with another state machine and other commands.
-chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
-  auto plan =
-      chaos::generate_schedule(seed, {.faults = {}, .target = &chaos::node_target(), .has_upgrades = false});
+chaos::node_schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
+  auto plan = chaos::generate_node_schedule(seed, {}, false);
   plan.setup.make_state = options.make_state;
   plan.setup.invariant = options.invariant;
   plan.has_custom_state = true;
@@ -82,29 +77,23 @@ chaos::schedule make_schedule(const chaos_options& options, std::uint64_t seed) 
 }
 
 /// Keeps only these requests, in this order, and of the faults only the steps of the log time.
-trial select_sequence(chaos::schedule plan, const std::vector<std::size_t>& order) {
-  std::erase_if(plan.faults,
-                [](const auto& fault) { return fault.kind != chaos::fault_kind::log_clock_step; });
-  const auto all = std::exchange(plan.requests, {});
-  for (const auto number : order)
-    plan.requests.push_back(*std::ranges::find(all, number, &chaos::planned_request::number));
-  return {std::move(plan), true};
+trial select_sequence(chaos::node_schedule plan, const std::vector<std::size_t>& order) {
+  std::erase_if(plan.faults, std::not_fn(&chaos::node_fault::is<chaos::log_clock_fault>));
+  return {chaos::keep(plan, {chaos::items_of(plan).faults, order}), true};
 }
 
 /// Applies the option `keep`, which must not be empty.
-trial apply_keep(chaos::schedule plan, std::string_view keep) try {
+trial apply_keep(chaos::node_schedule plan, std::string_view keep) try {
   const bool is_sequence = keep.starts_with(sequence_prefix);
   keep.remove_prefix(is_sequence ? sequence_prefix.size() : 0);
   std::vector<std::size_t> order;
   for (auto rest = keep; is_sequence && !rest.empty();) {
     const auto item = rest.substr(0, rest.find(','));
     rest.remove_prefix(std::min(rest.size(), item.size() + 1));
-    auto part = plan;
-    chaos::apply_selection(part, item);
-    for (const auto& request : part.requests)
-      order.push_back(request.number);
+    for (const auto number : chaos::selection::parse(item, plan.faults.size(), plan.requests.size()).requests)
+      order.push_back(number);
   }
-  chaos::apply_selection(plan, keep);
+  plan = chaos::keep(plan, keep);
   return is_sequence ? select_sequence(std::move(plan), order) : trial{std::move(plan)};
 } catch (const std::invalid_argument& error) {
   throw_usage_error("option keep", error.what());
@@ -112,7 +101,7 @@ trial apply_keep(chaos::schedule plan, std::string_view keep) try {
 
 /// Lets a single replica execute the requests one after another, so that no removal reorders the others.
 /// Each keeps its time as far as the order allows, because leases depend on it.
-chaos::schedule as_sequence(chaos::schedule plan) {
+chaos::node_schedule as_sequence(chaos::node_schedule plan) {
   constexpr duration gap = std::chrono::milliseconds(1); // more than a request takes
   plan.setup.replicas = 1;
   plan.setup.clock_rates.clear();
@@ -128,7 +117,9 @@ chaos::schedule as_sequence(chaos::schedule plan) {
   return plan;
 }
 
-chaos::schedule schedule_of(const trial& run) { return run.is_sequence ? as_sequence(run.plan) : run.plan; }
+chaos::node_schedule schedule_of(const trial& run) {
+  return run.is_sequence ? as_sequence(run.plan) : run.plan;
+}
 
 std::string describe_replay(const trial& run) {
   return fmt::format(R"(replay with .seed = {}, .keep = "{}")", run.plan.seed, run.keep());
@@ -155,7 +146,7 @@ chaos_failure make_failure(const trial& run, const chaos::run_result& result, co
   for (const auto& request : plan.requests) {
     const bool is_abridged_already = typed::print(request.command).has_value();
     report +=
-        fmt::format("  {}\n", printable(chaos::describe(plan, request),
+        fmt::format("  {}\n", printable(chaos::describe_request(plan, request),
                                         is_abridged_already ? std::string::npos : max_report_line_bytes));
   }
   report += fmt::format("{}\n{}", describe_trace(path), describe_replay(run));
@@ -183,16 +174,19 @@ struct failed_trial {
 /// pass if it ran once more.
 failed_trial shrink_trial(failed_trial failed) {
   const auto invariant = failed.result.violated_invariant();
-  const auto rerun = [&](const chaos::schedule& smaller) {
-    auto result = run_trial({smaller, failed.run.is_sequence});
+  const auto rerun = [&](const chaos::selection& smaller) {
+    auto result = run_trial({chaos::keep(failed.run.plan, smaller), failed.run.is_sequence});
     auto violated = result.violated_invariant();
     if (violated == invariant)
       failed.result = std::move(result);
     return violated;
   };
   auto& plan = failed.run.plan;
-  plan = failed.run.is_sequence ? chaos::shrink_sequence(plan, invariant, rerun, max_sequence_reruns).schedule
-                                : chaos::shrink(plan, invariant, rerun, max_shrink_reruns).schedule;
+  const auto items = chaos::items_of(plan);
+  const auto smallest = failed.run.is_sequence ? chaos::shrink_sequence(items, plan.requests, invariant,
+                                                                        rerun, max_sequence_reruns)
+                                               : chaos::shrink(items, invariant, rerun, max_shrink_reruns);
+  plan = chaos::keep(plan, smallest.items);
   return failed;
 }
 

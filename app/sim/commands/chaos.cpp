@@ -5,7 +5,7 @@
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
 #include "testkit/cluster/chaos/in_order.hpp"
-#include "testkit/cluster/chaos/target.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 
 #include <fmt/format.h>
 
@@ -29,20 +29,15 @@ struct process_chaos {
   bool runs_nodes = false;
 };
 
-void check_faults(const in_process_chaos& given) {
-  using testkit::chaos::fault_kind;
+/// Names the option that a fault needs. The session rejects those that no mode has.
+void check_replica_faults(const in_process_chaos& given) {
+  using namespace testkit::chaos;
+  const auto kinds = all_kinds<replica_fault_kind>();
   for (const auto& name : given.shared.faults) {
-    const auto kind = testkit::chaos::parse_fault_kind(name);
-    if (given.runs_nodes && !testkit::chaos::node_target().has_fault(kind))
-      throw usage_error(fmt::format("--faults {}: with --node, the faults are {}", name,
-                                    list_faults(testkit::chaos::node_target())));
-    if (given.runs_nodes)
-      continue;
-    if (is_node_only(kind))
+    const auto kind = std::ranges::find(kinds, name, name_of<replica_fault_kind>);
+    if (kind == kinds.end() && std::ranges::contains(fault_names<node_fault_kind>(), name))
       throw usage_error(fmt::format("--faults {} requires --node", name));
-    if (is_server_only(kind))
-      throw app::server_tools_error("--faults " + name, "chaos");
-    if ((kind == fault_kind::disk_error || kind == fault_kind::small_disk) && !given.durable)
+    if (kind != kinds.end() && needs_disk(*kind) && !given.durable)
       throw usage_error(fmt::format("--faults {} requires --durable", name));
   }
 }
@@ -51,23 +46,29 @@ int run_in_process(const CLI::App& command, const in_process_chaos& given, const
   for (const auto* name : {"--transport", "--shrink-time"})
     if (command.count(name) > 0)
       throw usage_error(fmt::format("{} requires --replica", name));
-  check_faults(given);
+  const auto generate_nodes = [](std::uint64_t seed, const testkit::chaos::schedule_options& constraints) {
+    return chaos_plan::of(generate_node_schedule(seed, constraints));
+  };
   if (given.runs_nodes)
     return run_chaos_session(given.shared,
-                             {.schedules = {.faults = {}, .target = &testkit::chaos::node_target()},
+                             {.generate = generate_nodes,
+                              .fault_names = testkit::chaos::fault_names<testkit::chaos::node_fault_kind>(),
                               .replay_arguments = " --node",
                               .unanswered_label = "failed or unknown",
-                              .history = given.history,
-                              .runner = runner});
-  chaos_subject replicas{.replication = given.replication,
-                         .replay_arguments = fmt::format("{}{}", given.durable ? " --durable" : "",
-                                                         app::replication_argument(given.replication)),
-                         .unanswered_label = "abandoned by non-retrying clients",
-                         .history = given.history,
-                         .runner = runner};
-  replicas.schedules.target = &testkit::chaos::replica_target();
-  replicas.schedules.durable = given.durable;
-  return run_chaos_session(given.shared, std::move(replicas));
+                              .history = given.history});
+  check_replica_faults(given);
+  const auto generate = [&](std::uint64_t seed, const testkit::chaos::schedule_options& constraints) {
+    auto plan = generate_replica_schedule(seed, constraints, given.durable);
+    plan.setup.raft.replication = given.replication;
+    return chaos_plan::of(std::move(plan), runner);
+  };
+  return run_chaos_session(
+      given.shared,
+      {.generate = generate,
+       .fault_names = testkit::chaos::fault_names<testkit::chaos::replica_fault_kind>(),
+       .replay_arguments = (given.durable ? " --durable" : "") + app::replication_argument(given.replication),
+       .unanswered_label = "abandoned by non-retrying clients",
+       .history = given.history});
 }
 
 int run_with_processes(const CLI::App& command, process_chaos arguments) {
@@ -108,8 +109,8 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
       {.example = "troupe-sim chaos --replica ./3700kvstore --runs 20 --shrink",
        .default_jobs = "one per core; with --replica, up to 8",
        .default_seconds = "2 to 20, or 8 to 16 with --replica",
-       .faults =
-           list_faults(testkit::chaos::replica_target()) +
+       .faults = testkit::chaos::fault_names<testkit::chaos::replica_fault_kind>(),
+       .more_faults =
            ". disk-error and small-disk need --durable. With --replica: loss, delay, reorder, partition, "
            "pause and kill (for good), which are the default, and crash (with a restart) and duplicate"});
   add_replica_options(command, parsed->scenario);

@@ -13,7 +13,6 @@
 #include "app/version.hpp"
 #include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
-#include "testkit/cluster/chaos/target.hpp"
 
 #include <algorithm>
 #include <deque>
@@ -32,39 +31,26 @@ constexpr std::size_t max_recent_events = 30;
 /// Statistics summed over all runs.
 struct totals {
   std::size_t runs = 0;
-  std::size_t answered = 0;
-  std::size_t abandoned = 0;
-  std::uint64_t steps = 0;
-  std::uint64_t messages = 0;
-  std::uint64_t terms = 0;
-  std::uint64_t committed = 0;
-  std::uint64_t member_changes = 0;
-  std::uint64_t completed_moves = 0;
-  std::uint64_t cancelled_moves = 0;
-  std::map<std::string, std::size_t> faults;
-  duration elapsed{0};
-  duration longest_recovery{0};
+  testkit::chaos::run_result sum; ///< of the counts, with the longest recovery
+  std::map<std::string_view, std::size_t> faults;
 
-  void add(const testkit::chaos::schedule& schedule, const testkit::chaos::run_result& outcome) {
+  void add(const chaos_plan& schedule, const testkit::chaos::run_result& outcome) {
+    using result = testkit::chaos::run_result;
     ++runs;
-    answered += outcome.completed;
-    abandoned += outcome.abandoned;
-    steps += outcome.steps;
-    messages += outcome.messages;
-    terms += outcome.terms;
-    committed += outcome.committed;
-    member_changes += outcome.member_changes;
-    completed_moves += outcome.completed_moves;
-    cancelled_moves += outcome.cancelled_moves;
-    elapsed += outcome.elapsed;
-    longest_recovery = std::max(longest_recovery, outcome.recovery_time);
-    for (const auto& fault : schedule.faults)
-      ++faults[std::string(to_string(fault.kind))];
+    for (const auto count : {&result::steps, &result::messages, &result::terms, &result::committed,
+                             &result::member_changes, &result::completed_moves, &result::cancelled_moves})
+      sum.*count += outcome.*count;
+    sum.completed += outcome.completed;
+    sum.abandoned += outcome.abandoned;
+    sum.elapsed += outcome.elapsed;
+    sum.recovery_time = std::max(sum.recovery_time, outcome.recovery_time);
+    for (const auto name : schedule.fault_names)
+      ++faults[name];
   }
 };
 
 struct finished_run {
-  testkit::chaos::schedule schedule;
+  chaos_plan schedule;
   testkit::chaos::run_result outcome{};
   std::vector<std::string> events{}; ///< the lines of --verbose, if they have to wait for earlier runs
 };
@@ -77,8 +63,11 @@ class chaos_session {
   chaos_session(chaos_options options, chaos_subject subject)
       : options_(std::move(options)), subject_(std::move(subject)), console_(options_.runs) {
     for (const auto& name : options_.faults)
-      subject_.schedules.faults.insert(testkit::chaos::parse_fault_kind(name));
-    subject_.schedules.fault_phase =
+      if (!std::ranges::contains(subject_.fault_names, name))
+        throw usage_error(fmt::format("unknown fault kind \"{}\"; expected one of: {}", name,
+                                      fmt::join(subject_.fault_names, ", ")));
+    constraints_.faults = {options_.faults.begin(), options_.faults.end()};
+    constraints_.fault_phase =
         std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.fault_phase_s));
     first_seed_ = options_.seed.value_or(std::random_device{}());
   }
@@ -122,18 +111,17 @@ class chaos_session {
   std::string_view find_untested() const {
     if (!options_.keep.empty()) // it leaves out faults and requests on purpose
       return {};
-    if (totals_.answered == 0)
+    if (totals_.sum.completed == 0)
       return "no request succeeded, so no reply was checked";
     return !options_.faults.empty() && totals_.faults.empty() ? no_fault_injected : "";
   }
 
-  testkit::chaos::schedule schedule_of(std::uint64_t seed) const {
-    auto schedule = testkit::chaos::generate_schedule(seed, subject_.schedules);
-    if (subject_.replication)
-      schedule.setup.raft.replication = *subject_.replication;
-    if (!options_.keep.empty())
-      testkit::chaos::apply_selection(schedule, options_.keep);
-    return schedule;
+  chaos_plan schedule_of(std::uint64_t seed) const {
+    const auto whole = subject_.generate(seed, constraints_);
+    const auto& [faults, requests] = whole.items;
+    return options_.keep.empty()
+               ? whole
+               : whole.keep(testkit::chaos::selection::parse(options_.keep, faults.size(), requests.size()));
   }
 
   /// Thread-safe if there are several runs.
@@ -166,23 +154,23 @@ class chaos_session {
     console_.count(outcome.passed());
   }
 
-  trace::header header_of(const testkit::chaos::schedule& schedule, const std::string& selection) const {
+  trace::header header_of(const chaos_plan& schedule, const std::string& selection) const {
     return {.program = std::string(app::version),
             .mode = "virtual",
             .scenario = "chaos",
             .seed = schedule.seed,
             .command = replay_command(schedule.seed, selection),
             .replica = "",
-            .replicas = schedule.setup.replicas,
+            .replicas = schedule.replicas,
             .start_time = actors::virtual_epoch};
   }
 
-  testkit::chaos::run_result run_with_outputs(const testkit::chaos::schedule& schedule,
+  testkit::chaos::run_result run_with_outputs(const chaos_plan& schedule,
                                               const testkit::chaos::event_logger& logger) {
     if (!options_.html.empty())
       return run_with_report(schedule, logger);
     if (options_.trace.empty() || options_.runs != 1)
-      return subject_.runner(schedule, logger, nullptr);
+      return schedule.run(logger, nullptr);
     auto outcome = run_traced(schedule, logger, options_.trace, "", write_errors_);
     trace_failed_ = !write_errors_.empty();
     return outcome;
@@ -198,11 +186,11 @@ class chaos_session {
     }
   }
 
-  testkit::chaos::run_result run_with_report(const testkit::chaos::schedule& schedule,
+  testkit::chaos::run_result run_with_report(const chaos_plan& schedule,
                                              const testkit::chaos::event_logger& logger) {
     string_sink buffer;
     trace::recorder recorder(buffer);
-    auto outcome = subject_.runner(schedule, logger, &recorder);
+    auto outcome = schedule.run(logger, &recorder);
     recorder.flush();
     const auto header = header_of(schedule, "");
     if (!options_.trace.empty())
@@ -221,23 +209,23 @@ class chaos_session {
   }
 
   /// Runs the schedule even if the trace file cannot be opened.
-  testkit::chaos::run_result run_traced(const testkit::chaos::schedule& schedule,
+  testkit::chaos::run_result run_traced(const chaos_plan& schedule,
                                         const testkit::chaos::event_logger& logger, const std::string& path,
                                         const std::string& selection,
                                         std::vector<std::string>& write_errors) {
     std::optional<trace::file_sink> file_sink;
     try_write(write_errors, [&] { file_sink.emplace(path, header_of(schedule, selection)); });
     if (!file_sink)
-      return subject_.runner(schedule, logger, nullptr);
+      return schedule.run(logger, nullptr);
     trace::recorder recorder(*file_sink);
-    auto outcome = subject_.runner(schedule, logger, &recorder);
+    auto outcome = schedule.run(logger, &recorder);
     recorder.flush();
     try_write(write_errors, [&] { flush_or_throw(*file_sink); });
     return outcome;
   }
 
   /// Replays the failed run with event logging, which is too costly to enable for every run.
-  void report(const testkit::chaos::schedule& schedule, const testkit::chaos::run_result& outcome,
+  void report(const chaos_plan& schedule, const testkit::chaos::run_result& outcome,
               const std::string& selection) {
     std::deque<std::string> lines;
     const auto keep_last = [&](instant time, const std::string& text) {
@@ -248,18 +236,18 @@ class chaos_session {
     const bool trace_requested = !options_.trace.empty();
     failure_artifacts artifacts;
     std::vector<std::string> write_errors;
-    if (!subject_.is_traceable || (selection.empty() && ++reports_ > max_failure_reports)) {
-      subject_.runner(schedule, keep_last, nullptr);
+    if (subject_.has_shards || (selection.empty() && ++reports_ > max_failure_reports)) {
+      schedule.run(keep_last, nullptr);
     } else if (trace_requested && options_.runs == 1 && selection.empty()) {
       artifacts.trace = trace_failed_ ? "" : options_.trace;
-      subject_.runner(schedule, keep_last, nullptr); // the first run already wrote the trace
+      schedule.run(keep_last, nullptr); // the first run already wrote the trace
     } else if (trace_requested) {
       artifacts.trace = trace_path_for_seed(options_.trace, schedule.seed);
       run_traced(schedule, keep_last, artifacts.trace, selection, write_errors);
     } else {
       trace::ring_sink buffer(failure_trace_bytes);
       trace::recorder recorder(buffer);
-      subject_.runner(schedule, keep_last, &recorder);
+      schedule.run(keep_last, &recorder);
       try_write(write_errors, [&] {
         artifacts.trace =
             write_failure_trace(buffer, header_of(schedule, selection), selection.empty() ? "" : "-small");
@@ -272,7 +260,7 @@ class chaos_session {
     artifacts.replay = replay_command(schedule.seed, selection);
     artifacts.recent_events = fmt::format("{}", fmt::join(lines, "\n"));
     artifacts.write_errors = fmt::format("{}", fmt::join(write_errors, "; "));
-    console_.line(describe_failure(schedule, outcome, artifacts));
+    console_.line(describe_failure(schedule.seed, schedule.description, outcome, artifacts));
   }
 
   std::string replay_command(std::uint64_t seed, const std::string& selection) const {
@@ -287,27 +275,21 @@ class chaos_session {
   }
 
   void shrink(std::uint64_t seed) {
-    const auto& invariant = failed_.at(seed);
-    const auto result = testkit::chaos::shrink(
-        schedule_of(seed), invariant,
-        [this](const testkit::chaos::schedule& schedule) {
-          return subject_.runner(schedule, nullptr, nullptr).violated_invariant();
-        },
-        options_.shrink_reruns);
-    const auto& schedule = result.schedule;
-    std::string text = fmt::format("seed {} shrunk in {} reruns{}; faults: {}, requests: {}\n", seed,
-                                   result.reruns, result.is_minimal ? "" : " (may not be minimal)",
-                                   schedule.faults.size(), schedule.requests.size());
-    for (const auto& fault : schedule.faults)
-      text += fmt::format("  {}\n", testkit::chaos::describe(fault));
-    for (const auto& request : schedule.requests)
-      text += fmt::format("  {}\n", testkit::chaos::describe(schedule, request));
-    text.pop_back();
-    console_.line(text);
-    report(schedule, subject_.runner(schedule, nullptr, nullptr), testkit::chaos::selection_of(schedule));
+    const auto whole = schedule_of(seed);
+    const auto rerun = [&](const testkit::chaos::selection& part) {
+      return whole.keep(part).run(nullptr, nullptr).violated_invariant();
+    };
+    const auto result = testkit::chaos::shrink(whole.items, failed_.at(seed), rerun, options_.shrink_reruns);
+    const auto schedule = whole.keep(result.items);
+    console_.line(fmt::format("seed {} shrunk in {} reruns{}; faults: {}, requests: {}{}", seed,
+                              result.reruns, result.is_minimal ? "" : " (may not be minimal)",
+                              result.items.faults.size(), result.items.requests.size(),
+                              schedule.list_items()));
+    report(schedule, schedule.run(nullptr, nullptr), result.items.text());
   }
 
   void print_totals(std::chrono::steady_clock::duration wall_time) {
+    const auto& sum = totals_.sum;
     std::string faults;
     for (const auto& [kind, count] : totals_.faults)
       faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", count, kind);
@@ -316,17 +298,17 @@ class chaos_session {
         "{} from seed {}: {} failed\n{} requests answered, {} {}; {} entries "
         "committed, {} of them membership changes\n{} messages, {} Raft steps, {} terms; faults: {}\nlongest "
         "recovery {:.3f} s; {:.0f} s of virtual time in {:.1f} s ({:.0f} times real time)\n",
-        app::pluralize(totals_.runs, "run"), first_seed_, failed_.size(), totals_.answered, totals_.abandoned,
-        subject_.unanswered_label, totals_.committed, totals_.member_changes, totals_.messages, totals_.steps,
-        totals_.terms, faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery),
-        in_seconds(totals_.elapsed), real_seconds,
-        in_seconds(totals_.elapsed) / std::max(real_seconds, 1e-9));
-    if (subject_.schedules.shards > 0)
-      app::print("{} moves completed, {} cancelled\n", totals_.completed_moves, totals_.cancelled_moves);
+        app::pluralize(totals_.runs, "run"), first_seed_, failed_.size(), sum.completed, sum.abandoned,
+        subject_.unanswered_label, sum.committed, sum.member_changes, sum.messages, sum.steps, sum.terms,
+        faults.empty() ? "none" : faults, in_seconds(sum.recovery_time), in_seconds(sum.elapsed),
+        real_seconds, in_seconds(sum.elapsed) / std::max(real_seconds, 1e-9));
+    if (subject_.has_shards)
+      app::print("{} moves completed, {} cancelled\n", sum.completed_moves, sum.cancelled_moves);
   }
 
   chaos_options options_;
   chaos_subject subject_;
+  testkit::chaos::schedule_options constraints_;
   terminal console_;
   std::uint64_t first_seed_ = 0;
   std::vector<std::string> write_errors_; ///< single run only
@@ -337,14 +319,6 @@ class chaos_session {
 };
 
 } // namespace
-
-std::string list_faults(const testkit::chaos::target& target) {
-  std::vector<std::string_view> names;
-  for (std::size_t number = 0; number < testkit::chaos::fault_kind_count; ++number)
-    if (const auto kind = static_cast<testkit::chaos::fault_kind>(number); target.has_fault(kind))
-      names.push_back(to_string(kind));
-  return fmt::format("{}", fmt::join(names, ", "));
-}
 
 CLI::App& add_chaos_subcommand(CLI::App& program, chaos_options& options, const chaos_help& help) {
   auto& app = *app::add_subcommand(program, "chaos",
@@ -366,7 +340,9 @@ CLI::App& add_chaos_subcommand(CLI::App& program, chaos_options& options, const 
                  fmt::format("Length of the fault phase, on virtual time (default: random, {})",
                              help.default_seconds))
       ->check(app::seconds_validator(0.001, 86'400.0));
-  app.add_option("--faults", options.faults, "Inject only these faults: " + help.faults)
+  app.add_option(
+         "--faults", options.faults,
+         fmt::format("Inject only these faults: {}{}", fmt::join(help.faults, ", "), help.more_faults))
       ->type_name("NAME")
       ->delimiter(',');
   app.add_option("--max-failures", options.max_failures, "Stop after this many failed runs")

@@ -18,13 +18,12 @@ std::string trace_path_for_seed(const std::string& path, std::uint64_t seed) {
       .string();
 }
 
-std::string describe_failure(const testkit::chaos::schedule& schedule,
+std::string describe_failure(std::uint64_t seed, std::string_view cluster,
                              const testkit::chaos::run_result& outcome, const failure_artifacts& artifacts) {
-  std::string text = fmt::format("seed {} FAILED: {}\n", schedule.seed, outcome.violations.front());
+  std::string text = fmt::format("seed {} FAILED: {}\n", seed, outcome.violations.front());
   for (std::size_t i = 1; i < std::min(outcome.violations.size(), max_violations_shown); ++i)
     text += fmt::format("  also: {}\n", outcome.violations[i]);
-  text += fmt::format("replay: {}\n{}\nlast events:\n{}", artifacts.replay,
-                      testkit::chaos::describe(schedule), artifacts.recent_events);
+  text += fmt::format("replay: {}\n{}\nlast events:\n{}", artifacts.replay, cluster, artifacts.recent_events);
   if (!artifacts.trace.empty())
     text += fmt::format("\ntrace: {}", artifacts.trace);
   if (!artifacts.report.empty())

@@ -25,7 +25,8 @@ struct failure_artifacts {
 };
 
 /// Returns several lines without a trailing newline. Precondition: `outcome` has a violation.
-std::string describe_failure(const testkit::chaos::schedule& schedule,
+/// @param cluster  the description of the schedule
+std::string describe_failure(std::uint64_t seed, std::string_view cluster,
                              const testkit::chaos::run_result& outcome, const failure_artifacts& artifacts);
 
 } // namespace troupe::sim

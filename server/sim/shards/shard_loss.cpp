@@ -124,7 +124,7 @@ class shard_replacement {
   random_source rng_;
   sharded_cluster& shards_ = context_.shards;
   const handover_checker& committed_ = shards_.handovers();
-  const std::size_t lost_ = context_.settings.lost_shard.value();
+  const std::size_t lost_ = context_.plan.lost_shard.value();
   const std::vector<std::size_t> survivors_ = shards_.live_shards();
   std::string reply_;
   std::list<task> calls_;
@@ -139,7 +139,7 @@ task lose_shard_during_move(shard_context& context, cluster::hash_slot slot, ran
   using enum lost_news;
   auto& shards = context.shards;
   const auto& committed = shards.handovers();
-  const auto lost = context.settings.lost_shard.value();
+  const auto lost = context.plan.lost_shard.value();
   if (!shards.shard(lost).has_full_membership()) // only then do all its directories have data
     co_return;
   const auto source = committed.holder(slot).value_or(lost);

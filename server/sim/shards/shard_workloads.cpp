@@ -394,7 +394,7 @@ task run_leave(shard_conversation self) {
   const auto last = shards.size() - 1;
   if (!shards.handovers().state(last).is_serving || std::exchange(context.is_resizing, true))
     co_return;
-  for (const auto& tag : context.settings.tags) {
+  for (const auto& tag : context.plan.tags) {
     if (shards.handovers().holder(cluster::slot_of(tag)) != last)
       continue;
     const shard_conversation mover{context, self.name, tag, {self.rng.below(UINT64_MAX), 0}};
@@ -421,24 +421,23 @@ task run_loss(shard_conversation self) {
 
 } // namespace
 
-task start_shard_workload(shard_context& context, const planned_request& request) {
+task start_shard_workload(shard_context& context, const shard_request& request) {
   constexpr std::array workloads{run_access,      run_watched_write, run_ttl,       run_bulk,
                                  run_large_write, run_queue,         run_publisher, run_move,
                                  run_leave,       run_force,         run_loss};
   static_assert(workloads.size() == static_cast<std::size_t>(shard_workload_kind::lose) + 1);
-  const auto& workload = shard_workload_of(request);
-  return workloads.at(static_cast<std::size_t>(workload.kind))(
-      {context, fmt::format("r{}", request.number), workload.tag, {workload.seed, 0}});
+  return workloads.at(static_cast<std::size_t>(request.kind))(
+      {context, fmt::format("r{}", request.number), request.tag, {request.seed, 0}});
 }
 
 task check_healthy_shards(shard_context& context, random_source rng) {
   // A shard may still act on a status from before the faults ended.
   constexpr std::size_t max_attempts = 10;
   auto& shards = context.shards;
-  shard_conversation self{context, "final", context.settings.tags.front(), std::move(rng)};
-  const auto has_limit = [](const schedule& shard) { return settings_of(shard).max_memory > 0; };
+  shard_conversation self{context, "final", context.plan.tags.front(), std::move(rng)};
+  const auto has_limit = [](const server_schedule& shard) { return shard.settings.max_memory > 0; };
   const auto moves = shards.handovers().completed_moves();
-  for (std::size_t attempt = 0; std::ranges::none_of(context.settings.shards, has_limit); ++attempt) {
+  for (std::size_t attempt = 0; std::ranges::none_of(context.plan.shards, has_limit); ++attempt) {
     const auto source = shards.handovers().holder(self.slot()).value_or(0);
     const auto live = shards.live_shards();
     const auto target = source < live.back() ? *std::ranges::upper_bound(live, source) : live.front();
@@ -450,7 +449,7 @@ task check_healthy_shards(shard_context& context, random_source rng) {
       co_return context.fail("healthy shards move a slot");
     co_await shards.sleep(500ms);
   }
-  for (const auto& tag : context.settings.tags)
+  for (const auto& tag : context.plan.tags)
     for (std::size_t attempt = 0;; ++attempt) {
       cluster_client client(shards, self.any_node());
       client.send({"MGET", tag + "x", tag + "y"});

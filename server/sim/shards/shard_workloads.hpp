@@ -10,7 +10,7 @@ namespace troupe::testkit::chaos {
 /// What the workloads of a run share. Must outlive them.
 struct shard_context {
   sharded_cluster& shards;
-  const sharded_settings& settings;
+  const sharded_schedule& plan;
   note_logger log;
   /// The operations on the two registers of each slot, in whichever shard they took effect.
   history::operations history{};
@@ -21,7 +21,7 @@ struct shard_context {
 };
 
 /// @param request  must outlive the task
-task start_shard_workload(shard_context& context, const planned_request& request);
+task start_shard_workload(shard_context& context, const shard_request& request);
 
 /// Needs healthy shards. A move must then succeed, and so must a read of each register.
 task check_healthy_shards(shard_context& context, random_source rng);

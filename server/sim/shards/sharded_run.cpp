@@ -1,9 +1,8 @@
 // Runs a sharded schedule: the shards form, the fault phase follows, and then they must come to rest.
 
-#include "server/sim/server_nodes.hpp"
 #include "server/sim/shards/shard_loss.hpp"
+#include "server/sim/workloads.hpp"
 #include "testkit/check/history/linearizable.hpp"
-#include "testkit/cluster/chaos/fault_injector.hpp"
 #include "testkit/cluster/chaos/run_monitor.hpp"
 
 #include <algorithm>
@@ -28,18 +27,20 @@ class link_faults {
   }
 
   /// @param spec  must outlive this object
-  void plan(const fault& spec) {
+  void plan(const sharded_fault& spec) {
+    const auto& kind = std::get<shard_link_fault_kind>(spec.kind);
     const auto begin = shards_.now() + spec.at;
-    shards_.shard(0).schedule_at(begin, [this, &spec] {
+    const bool is_silence = std::holds_alternative<silence_fault>(kind);
+    shards_.shard(0).schedule_at(begin, [this, &spec, &kind, is_silence] {
       log_(describe(spec));
-      if (spec.kind == fault_kind::silence)
+      if (is_silence)
         return shards_.network().silence(spec.targets.front().value);
       active_.push_back(&spec);
       configure();
-      if (spec.kind == fault_kind::duplicate)
-        replay_move(spec);
+      if (const auto* const replayed = std::get_if<replay_fault>(&kind))
+        replay_move(replayed->selector);
     });
-    if (spec.kind == fault_kind::silence) // only the nodes can end it
+    if (is_silence) // only the nodes can end it
       return;
     shards_.shard(0).schedule_at(begin + spec.length, [this, &spec] {
       log_(fmt::format("f{} ends", spec.number));
@@ -50,31 +51,19 @@ class link_faults {
 
  private:
   void configure() {
-    auto& network = shards_.network();
-    auto quality = healthy_;
-    network.links().heal();
+    conditions now{first_replicas(shards_.size()), healthy_};
     for (const auto* const spec : active_)
-      if (spec->kind == fault_kind::partition || spec->kind == fault_kind::one_way)
-        cut(*spec);
-      else
-        degrade(quality, *spec);
-    network.links().set_quality(quality);
-    network.set_replay_probability(quality.duplicate);
-  }
-
-  void cut(const fault& spec) {
-    auto& links = shards_.network().links();
-    for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
-      if (spec.kind == fault_kind::partition || !spec.inbound)
-        links.cut_one_way(spec.targets.front(), shard_network::endpoint(shard));
-      if (spec.kind == fault_kind::partition || spec.inbound)
-        links.cut_one_way(shard_network::endpoint(shard), spec.targets.front());
-    }
+      visit_kind(*spec, [&]<class K>([[maybe_unused]] const K& kind) {
+        if constexpr (requires { &K::apply; })
+          kind.apply(spec->targets, now);
+      });
+    now.set_links(shards_.network().links());
+    shards_.network().set_replay_probability(now.replica_links.duplicate);
   }
 
   /// Repeats what the source of an earlier move has sent to its target from the first chunk on, in order and
   /// slowly enough for the target to commit each step.
-  void replay_move(const fault& spec) {
+  void replay_move(std::uint64_t selector) {
     constexpr std::size_t max_packets = 40;
     constexpr duration interval = 10ms;
     const auto& sent = shards_.network().sent();
@@ -86,7 +75,7 @@ class link_faults {
     }
     if (first_chunks_.empty())
       return;
-    const auto first = first_chunks_[spec.bit % first_chunks_.size()];
+    const auto first = first_chunks_[selector % first_chunks_.size()];
     for (std::size_t i = first, count = 0; i < sent.size() && count < max_packets; ++i)
       if (sent[i].from.shard == sent[first].from.shard && sent[i].to == sent[first].to)
         shards_.shard(0).schedule_at(shards_.now() + static_cast<std::int64_t>(count++) * interval,
@@ -96,24 +85,24 @@ class link_faults {
   sharded_cluster& shards_;
   link_quality healthy_;
   note_logger log_;
-  std::vector<const fault*> active_;
+  std::vector<const sharded_fault*> active_;
   std::vector<std::size_t> first_chunks_; ///< positions among the first `inspected_` packets
   std::size_t inspected_ = 0;
 };
 
 class sharded_run {
  public:
-  sharded_run(const schedule& plan, const event_logger& logger)
-      : plan_(plan), settings_(sharded_settings_of(plan)), shard_plans_(settings_.shards),
-        monitor_([this] { return shards_.now(); }, logger), shards_(plan.seed) {
+  sharded_run(const sharded_schedule& plan, const event_logger& logger)
+      : plan_(plan), shard_plans_(plan_.shards), monitor_([this] { return shards_.now(); }, logger),
+        shards_(plan.seed) {
     for (const auto& shard_plan : shard_plans_)
       add_shard(shard_plan);
     shards_.network().on_delivery_status(std::bind_front(&sharded_run::on_packet, this));
   }
 
   run_result run() {
-    tasks_.push_back(form_shards(shards_, settings_.owners));
-    if (settings_.forms_under_faults || await_tasks("shards form")) {
+    tasks_.push_back(form_shards(shards_, plan_.owners));
+    if (plan_.forms_under_faults || await_tasks("shards form")) {
       begin_fault_phase();
       if (!shards_.run_until([this] { return shards_.has_violation(); }, shards_.now() + plan_.fault_phase))
         recover();
@@ -125,7 +114,7 @@ class sharded_run {
   static std::string prefix_of(std::size_t shard) { return fmt::format("shard {}: ", shard); }
 
   /// The clients belong to the whole run, so a shard's own context serves only its repairs.
-  void add_shard(const schedule& plan) {
+  void add_shard(const server_schedule& plan) {
     const auto index = shards_.add_shard(cluster_options_of(plan, nullptr));
     repair_contexts_.push_back({shards_.shard(index)});
     nodes_.emplace_back(repair_contexts_.back(), random_source(plan.seed, shard_repair_rng_stream),
@@ -144,10 +133,10 @@ class sharded_run {
   void begin_fault_phase() {
     context_.log("fault phase begins");
     for (const auto& spec : plan_.faults)
-      if (const auto place = settings_.fault_sites[spec.number]; place == sharded_settings::between_shards)
-        links_.plan(spec);
+      if (const auto* const inside = std::get_if<fault_in_shard>(&spec.kind))
+        shard_plans_[inside->shard].faults.push_back(spec.with(inside->kind));
       else
-        shard_plans_[place].faults.push_back(spec);
+        links_.plan(spec);
     for (std::size_t index = 0; index < shards_.size(); ++index)
       injectors_.emplace_back(shard_plans_[index], nodes_[index], monitor_.notes(prefix_of(index)));
     monitor_.schedule_requests(plan_, shards_.shard(0), [this](const auto& request) {
@@ -199,7 +188,7 @@ class sharded_run {
     return await("every move ends, and the shards agree", [this] {
       const auto last = shards_.size() - 1;
       tasks_.remove_if(std::mem_fn(&task::is_done));
-      if (tasks_.empty() && !settings_.lost_shard && shards_.handovers().state(last).has_left)
+      if (tasks_.empty() && !plan_.lost_shard && shards_.handovers().state(last).has_left)
         tasks_.push_back(join_shards(shards_, last, {plan_.seed, shard_operator_rng_stream}));
       return shards_.unrest();
     });
@@ -213,7 +202,7 @@ class sharded_run {
     }
     if (!await_connections() || !await_tasks("every request eventually completes") || !await_members())
       return;
-    if (const auto lost = settings_.lost_shard; lost && shards_.handovers().is_given_up(*lost))
+    if (const auto lost = plan_.lost_shard; lost && shards_.handovers().is_given_up(*lost))
       replace_lost_shard(context_, {plan_.seed, shard_loss_rng_stream});
     if (!await_rest())
       return;
@@ -255,24 +244,23 @@ class sharded_run {
     return std::move(result_);
   }
 
-  const schedule& plan_;
-  const sharded_settings& settings_;
-  std::vector<schedule> shard_plans_; ///< with the faults of each shard
+  const sharded_schedule& plan_;
+  std::vector<server_schedule> shard_plans_; ///< with the faults of each shard
   run_monitor monitor_;
   run_result& result_ = monitor_.result;
   sharded_cluster shards_;
-  link_faults links_{shards_, settings_.network, monitor_.notes("between shards: ")};
+  link_faults links_{shards_, plan_.network, monitor_.notes("between shards: ")};
   std::deque<workload_context> repair_contexts_;
   std::deque<server_nodes> nodes_;
   std::deque<fault_injector> injectors_;
-  shard_context context_{shards_, settings_, monitor_.notes("")};
+  shard_context context_{shards_, plan_, monitor_.notes("")};
   std::list<task> tasks_;
 };
 
 } // namespace
 
-run_result run_sharded_schedule(const schedule& plan, const event_logger& logger) {
-  return sharded_run(plan, logger).run();
+run_result sharded_schedule::run(const event_logger& logger, trace::recorder*) const {
+  return sharded_run(*this, logger).run();
 }
 
 } // namespace troupe::testkit::chaos

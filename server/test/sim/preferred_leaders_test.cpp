@@ -203,12 +203,18 @@ TEST_CASE("preferred leader: chaos runs of servers and of shards make transfers"
     const auto logger = [&](instant, const std::string& line) {
       has_transferred |= line.find("to the preferred leader") != std::string::npos;
     };
-    for (std::uint64_t seed = 1; seed <= 50 && !has_transferred; ++seed) {
-      const auto plan = generate_schedule(seed, {.faults = {}, .target = &server_target(), .shards = shards});
-      if (!settings_of(shards == 0 ? plan : sharded_settings_of(plan).shards.front())
-               .preferred_leaders.empty())
-        CHECK(plan.target->run(plan, logger, nullptr).violations == std::vector<std::string>{});
-    }
+    const auto run = [&](const auto& plan, const server_schedule& first_cluster) {
+      if (!first_cluster.settings.preferred_leaders.empty())
+        CHECK(run_schedule(plan, logger).violations == std::vector<std::string>{});
+    };
+    for (std::uint64_t seed = 1; seed <= 50 && !has_transferred; ++seed)
+      if (shards == 0) {
+        const auto plan = generate_server_schedule(seed);
+        run(plan, plan);
+      } else {
+        const auto plan = generate_sharded_schedule(seed, shards);
+        run(plan, plan.shards.front());
+      }
     CHECK(has_transferred);
   }
 }

@@ -190,8 +190,8 @@ TEST_CASE_FIXTURE(consistency_fixture,
 
 TEST_CASE("chaos: runs use and change both read consistencies, unless one is pinned") {
   using namespace testkit::chaos;
-  const auto changes_setting = [](const planned_request& request) {
-    return std::ranges::any_of(workload_of(request).pipeline, [](const command& next) {
+  const auto changes_setting = [](const planned_conversation& request) {
+    return std::ranges::any_of(request.workload.pipeline, [](const command& next) {
       return next.size() == 4 && next[2] == store::read_consistency_setting;
     });
   };
@@ -199,9 +199,8 @@ TEST_CASE("chaos: runs use and change both read consistencies, unless one is pin
     std::set<store::read_consistency> modes;
     bool has_change = false;
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-      const auto plan =
-          generate_schedule(seed, {.faults = {}, .target = &server_target(), .read_consistency = pinned});
-      modes.insert(settings_of(plan).read_consistency);
+      const auto plan = generate_server_schedule(seed, {}, pinned);
+      modes.insert(plan.settings.read_consistency);
       has_change = has_change || std::ranges::any_of(plan.requests, changes_setting);
     }
     CHECK(has_change == pinned.empty());

@@ -402,8 +402,7 @@ TEST_CASE("chaos: invariants hold for shards, and runs are deterministic") {
   std::uint64_t moves = 0;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     INFO("troupe-server-tools chaos --shards 3 --runs 1 --seed ", seed);
-    const auto plan = testkit::chaos::generate_schedule(
-        seed, {.faults = {}, .target = &testkit::chaos::server_target(), .shards = 3});
+    const auto plan = testkit::chaos::generate_sharded_schedule(seed, 3);
     const auto run = run_schedule(plan);
     CHECK(run.violations == std::vector<std::string>());
     if (seed % 4 == 0)

@@ -21,8 +21,8 @@ TEST_CASE_FIXTURE(three_server_fixture, "fixture: a crashed server is replaced")
 }
 
 TEST_CASE("chaos: the schedules of servers are valid, and have every kind of fault") {
-  CHECK(test::check_generated_schedules(testkit::chaos::server_target()).size() ==
-        testkit::chaos::fault_kind_count - 2); // all but those of nodes
+  test::check_generated_schedules(
+      [](std::uint64_t seed) { return testkit::chaos::generate_server_schedule(seed); });
 }
 
 TEST_CASE("chaos: invariants hold for servers, and runs are deterministic") {
@@ -30,8 +30,7 @@ TEST_CASE("chaos: invariants hold for servers, and runs are deterministic") {
   std::size_t completed = 0;
   for (std::uint64_t seed = 1; seed <= test::chaos_seeds() / 2; ++seed) {
     INFO("troupe-server-tools chaos --runs 1 --seed ", seed);
-    const auto plan =
-        testkit::chaos::generate_schedule(seed, {.faults = {}, .target = &testkit::chaos::server_target()});
+    const auto plan = testkit::chaos::generate_server_schedule(seed);
     const auto run = testkit::chaos::run_schedule(plan);
     CHECK(run.violations == std::vector<std::string>());
     if (seed % 4 == 0)

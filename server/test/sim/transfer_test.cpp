@@ -2,7 +2,6 @@
 
 #include "server/sim/server_chaos.hpp"
 #include "server/test/sim/server_fixture.hpp"
-#include "testkit/cluster/chaos/run.hpp"
 
 #include <doctest/doctest.h>
 
@@ -91,9 +90,7 @@ TEST_CASE("transfer: chaos runs have several chunks in flight") {
   };
   for (std::uint64_t seed = 1; seed <= 200 && !has_window; ++seed) {
     unanswered = 0;
-    testkit::chaos::run_schedule(
-        testkit::chaos::generate_schedule(seed, {.faults = {}, .target = &testkit::chaos::server_target()}),
-        on_event);
+    testkit::chaos::run_schedule(testkit::chaos::generate_server_schedule(seed), on_event);
   }
   CHECK(has_window);
 }

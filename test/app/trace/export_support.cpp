@@ -4,7 +4,7 @@
 #include "app/sim/runs/actor_run.hpp"
 #include "app/trace/export/reorder_buffer.hpp"
 #include "testkit/check/history/from_command.hpp"
-#include "testkit/cluster/chaos/run.hpp"
+#include "testkit/cluster/chaos/replica_chaos.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -33,7 +33,7 @@ traced_run trace_scenario(const std::string& name, std::uint64_t seed) {
 traced_run trace_chaos(std::uint64_t seed) {
   text_sink sink;
   trace::recorder recorder(sink);
-  auto plan = testkit::chaos::generate_schedule(seed);
+  auto plan = testkit::chaos::generate_replica_schedule(seed);
   std::erase_if(plan.requests, [](const auto& request) { return !history::from_command(request.command); });
   testkit::chaos::run_schedule(plan, nullptr, &recorder);
   return {fmt::format("chaos, seed {}", seed), sink.text, timeline_of(sink.text)};

@@ -7,7 +7,7 @@
 #include "test/support/recorded_trace.hpp"
 #include "testkit/check/trace/client_history.hpp"
 #include "testkit/check/trace/delays.hpp"
-#include "testkit/cluster/chaos/run.hpp"
+#include "testkit/cluster/chaos/replica_chaos.hpp"
 #include "testkit/cluster/test_cluster.hpp"
 
 #include <doctest/doctest.h>
@@ -128,7 +128,7 @@ TEST_CASE("requests: in the history of a chaos run, each operation ends with an 
     memory_sink sink;
     trace::recorder recorder(sink);
     const auto result =
-        testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed), nullptr, &recorder);
+        testkit::chaos::run_schedule(testkit::chaos::generate_replica_schedule(seed), nullptr, &recorder);
     const auto run = load_trace(sink);
     std::map<std::string, std::int64_t> first_oks;
     for (const auto& record : run.records())

@@ -3,7 +3,7 @@
 
 #include "test/support/chaos.hpp"
 #include "test/support/recorded_trace.hpp"
-#include "testkit/cluster/chaos/run.hpp"
+#include "testkit/cluster/chaos/replica_chaos.hpp"
 
 #include <map>
 #include <set>
@@ -251,7 +251,7 @@ TEST_CASE("decisions: each reason about terms, votes and logs agrees with the tr
   std::map<because, std::size_t> confirmed;
   for (std::uint64_t seed = 1; seed <= test::chaos_seeds(); ++seed) {
     INFO("troupe-sim chaos --runs 1 --seed ", seed);
-    const auto plan = testkit::chaos::generate_schedule(seed);
+    const auto plan = testkit::chaos::generate_replica_schedule(seed);
     raft_records sink;
     trace::recorder recorder(sink);
     REQUIRE(testkit::chaos::run_schedule(plan, nullptr, &recorder).passed());

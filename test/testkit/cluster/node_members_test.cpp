@@ -1,8 +1,7 @@
 // Nodes join, replace each other and leave, without losing an acknowledged write.
 
 #include "test/support/temp_directory.hpp"
-#include "testkit/cluster/chaos/run.hpp"
-#include "testkit/cluster/chaos/target.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 #include "testkit/cluster/node/node_cluster.hpp"
 
@@ -439,7 +438,6 @@ TEST_CASE("members: a trace has the fields of a removal and of its result") {
 }
 
 TEST_CASE("members: random faults add, replace and remove nodes") {
-  const testkit::chaos::schedule_options options{.faults = {}, .target = &testkit::chaos::node_target()};
   std::map<std::string, int> counts;
   for (std::uint64_t seed = 1; seed <= 80; ++seed) {
     const auto count = [&](instant, const std::string& line) {
@@ -447,7 +445,7 @@ TEST_CASE("members: random faults add, replace and remove nodes") {
            {"joined the cluster", "has been removed or replaced", "add a node", "replace the disk"})
         counts[event] += line.find(event) != line.npos ? 1 : 0;
     };
-    const auto result = testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed, options), count);
+    const auto result = testkit::chaos::run_schedule(testkit::chaos::generate_node_schedule(seed), count);
     CHECK(result.violations == std::vector<std::string>());
   }
   for (const auto& [event, count] : counts)

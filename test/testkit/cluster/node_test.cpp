@@ -1,8 +1,7 @@
 // The in-process cluster runs the code of troupe::node.
 
 #include "test/support/chaos.hpp"
-#include "testkit/cluster/chaos/run.hpp"
-#include "testkit/cluster/chaos/target.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 #include "testkit/cluster/node/node_cluster.hpp"
 
@@ -288,12 +287,10 @@ TEST_CASE("nodes: the timeouts of Raft can be changed") {
 }
 
 TEST_CASE("nodes: random faults violate no invariant, and a seed repeats its run") {
-  const auto& target = testkit::chaos::node_target();
-  for (const auto kind : check_generated_schedules(target))
-    CHECK(target.has_fault(kind));
+  check_generated_schedules([](std::uint64_t seed) { return testkit::chaos::generate_node_schedule(seed); });
   for (std::uint64_t seed = 1; seed <= chaos_seeds(); ++seed) {
     INFO("replay with troupe-sim chaos --node --runs 1 --seed ", seed);
-    const auto plan = testkit::chaos::generate_schedule(seed, {.faults = {}, .target = &target});
+    const auto plan = testkit::chaos::generate_node_schedule(seed);
     const auto result = testkit::chaos::run_schedule(plan);
     CHECK(result.violations == std::vector<std::string>());
     if (seed <= 5)

@@ -6,7 +6,8 @@
 #include "test/support/recorded_trace.hpp"
 #include "testkit/check/history/witness.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
-#include "testkit/cluster/chaos/run.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
+#include "testkit/cluster/chaos/replica_chaos.hpp"
 #include "testkit/cluster/node/node_cluster.hpp"
 #include "testkit/cluster/replica/course_cluster.hpp"
 
@@ -85,10 +86,8 @@ TEST_CASE("trace: a scenario's trace satisfies the invariants and has a cause fo
 }
 
 TEST_CASE("trace: recording does not affect a chaos run, and the trace satisfies the invariants") {
-  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
-    CAPTURE(seed);
-    const auto& target = seed <= 20 ? testkit::chaos::replica_target() : testkit::chaos::node_target();
-    const auto schedule = testkit::chaos::generate_schedule(seed, {.faults = {}, .target = &target});
+  const auto check_run = [](const auto& schedule) {
+    CAPTURE(schedule.seed);
     memory_sink sink;
     trace::recorder recorder(sink);
     const auto untraced = testkit::chaos::run_schedule(schedule);
@@ -99,6 +98,10 @@ TEST_CASE("trace: recording does not affect a chaos run, and the trace satisfies
     check_causality(merged);
     const auto violation = trace::find_violation(merged);
     CHECK_MESSAGE(!violation, violation->description);
+  };
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    seed <= 20 ? check_run(testkit::chaos::generate_replica_schedule(seed))
+               : check_run(testkit::chaos::generate_node_schedule(seed));
   }
 }
 
@@ -255,7 +258,7 @@ TEST_CASE("trace: distinguishes partition drops from random loss") {
 }
 
 TEST_CASE("trace: the report of a failed chaos run names a trace that contains the violation") {
-  auto plan = testkit::chaos::generate_schedule(3);
+  auto plan = testkit::chaos::generate_replica_schedule(3);
   plan.faults.clear();
   plan.requests.resize(10);
   // The value exceeds the datagram size, so the client retries forever.

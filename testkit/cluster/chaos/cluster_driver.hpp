@@ -1,11 +1,7 @@
 #pragma once
-// The part of a chaos run that differs between course replicas and servers: clients, membership changes and
-// the final checks. The faults, the phases and the shrinker are shared.
+// The part of a chaos run that differs between programs: their nodes, their clients and the final checks.
 
 #include "testkit/cluster/chaos/run.hpp"
-
-#include <memory>
-#include <set>
 
 namespace troupe::testkit::chaos {
 
@@ -23,12 +19,10 @@ class node_driver {
   /// A printable form of a message that was passed to that hook.
   virtual std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const = 0;
 
-  /// Injects a membership change, or an event that only this kind of node knows.
-  virtual void inject(const fault& spec, const std::vector<replica_id>& targets) = 0;
   /// Called whenever a fault begins or ends.
   virtual void on_faults_changed(bool /*is_any_active*/) {}
-  /// Only nodes have state machines that take time.
-  virtual void set_call_times(replica_id /*id*/, call_times /*times*/) {}
+  /// Called before that for each machine, to set what only this program's faults change.
+  virtual void configure(replica_id) {}
   /// False while another fault would exceed what the nodes are designed to survive.
   virtual bool accepts_faults() const { return true; }
 };
@@ -39,8 +33,8 @@ class cluster_driver {
   virtual ~cluster_driver() = default;
 
   virtual node_driver& nodes() = 0;
-  /// @param request  must outlive the driver
-  virtual void submit(const planned_request& request) = 0;
+  /// How long a client may wait before it tries again, or learns that its request has failed.
+  virtual duration longest_attempt() const = 0;
 
   // ---- recovery
 
@@ -62,14 +56,5 @@ class cluster_driver {
   /// Sets the violations that the cluster has found, the history and the request counts.
   virtual void verify(run_result& result) = 0;
 };
-
-/// Creates the driver of a run. The schedule must outlive the driver.
-using driver_factory = std::unique_ptr<cluster_driver>(const schedule&, trace::recorder*, note_logger);
-driver_factory make_replica_driver;
-driver_factory make_node_driver;
-
-/// Implements `target::run` for a schedule without shards.
-run_result run_one_cluster(const schedule& plan, const event_logger& logger, trace::recorder* recorder,
-                           driver_factory& make_driver);
 
 } // namespace troupe::testkit::chaos

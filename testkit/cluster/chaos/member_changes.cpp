@@ -4,20 +4,20 @@
 
 namespace troupe::testkit::chaos {
 
-void member_changes::inject(const fault& spec, const std::vector<replica_id>& targets) {
+void member_changes::change(const injected_fault& spec, member_role role) {
   if (rolled_back_ != no_replica)
-    return log_(fmt::format("f{} is skipped", spec.number));
-  if (spec.role == member_role::voter)
+    return spec.note("is skipped");
+  if (role == member_role::voter)
     return add();
   const auto& ids = cluster_.ids();
-  for (const auto id : targets) {
+  for (const auto id : spec.targets) {
     const auto caller = ids[spec.number % ids.size()];
-    if (spec.role == member_role::learner && survives_loss_of(id))
+    if (role == member_role::learner && survives_loss_of(id))
       replace_disk(id);
-    else if (spec.role == member_role::none && cluster_.is_alive(caller))
+    else if (role == member_role::none && cluster_.is_alive(caller))
       removals_.push_back(cluster_.begin_removal(caller, id));
     else
-      log_(fmt::format("f{} spares {}", spec.number, to_string(id)));
+      spec.note("spares " + to_string(id));
   }
 }
 
@@ -37,17 +37,18 @@ void member_changes::replace_disk(replica_id id) {
 }
 
 /// A copy in which the node is the only voter would elect itself before any peer could refuse it.
-void member_changes::copy_and_roll_back(const fault& spec, replica_id id) {
+void member_changes::roll_back(const injected_fault& spec) {
+  const auto id = spec.target();
   if (!cluster_.running(id) || !cluster_.is_alive(id) || cluster_.members(id).voters.size() < 3 ||
       cluster_.core(id).stored_index() < cluster_.core(id).commit_index())
-    return log_(fmt::format("f{} spares {}", spec.number, to_string(id)));
+    return spec.note("spares " + to_string(id));
   const cluster::stored_position position{cluster_.core(id).term(), cluster_.core(id).log().last_index()};
   const auto put_back = [this, &spec, id, position, member = cluster_.member_of(id),
                          files = cluster_.copy_disk(id)] {
     if (rolled_back_ != no_replica || cluster_.member_of(id) != member || cluster_.has_left(id) ||
         !survives_loss_of(id) || !cluster_.secure_witnesses(id, position))
-      return log_(fmt::format("f{} spares {}", spec.number, to_string(id)));
-    log_(fmt::format("f{} rolls back {}", spec.number, to_string(id)));
+      return spec.note("spares " + to_string(id));
+    spec.note("rolls back " + to_string(id));
     rolled_back_ = id;
     cluster_.crash(id);
     cluster_.restore_disk(id, files.copy());

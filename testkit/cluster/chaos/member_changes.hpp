@@ -1,12 +1,7 @@
 #pragma once
-// Changes the members of a cluster of nodes in a chaos run, as an operator would. The `role` of a fault says
-// how:
-//
-//   voter     adds a node: a removed one with an empty disk, or else a new machine
-//   learner   replaces the disk of each target
-//   none      removes each target
+// Changes the members of a cluster of nodes in a chaos run, as an operator would.
 
-#include "testkit/cluster/chaos/cluster_driver.hpp"
+#include "testkit/cluster/chaos/fault_injector.hpp"
 #include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
@@ -14,13 +9,14 @@ namespace troupe::testkit::chaos {
 class member_changes {
  public:
   /// @param cluster  must outlive this object
-  member_changes(node_cluster& cluster, note_logger log)
-      : cluster_(cluster), log_(std::move(log)), max_machines_(cluster.ids().size() + 2) {}
+  explicit member_changes(node_cluster& cluster)
+      : cluster_(cluster), max_machines_(cluster.ids().size() + 2) {}
 
-  void inject(const fault& spec, const std::vector<replica_id>& targets);
-  /// Copies the machine's directory. When the fault ends, it puts that back if all others are witnesses, and
+  /// See `node_membership_fault`.
+  void change(const injected_fault& spec, member_role role);
+  /// Copies the target's directory. When the fault ends, it puts that back if all others are witnesses, and
   /// replaces the disk once the node has stopped.
-  void copy_and_roll_back(const fault& spec, replica_id id);
+  void roll_back(const injected_fault& spec);
   /// Runs until every machine has a member, and Raft's configuration is final. Returns false at `deadline` or
   /// on a violation.
   bool restore(instant deadline);
@@ -28,6 +24,7 @@ class member_changes {
   std::vector<std::string> check_agreement();
 
  private:
+  /// Adds a removed node with an empty disk, or else a new machine.
   void add();
   void replace_disk(replica_id id);
   void await_refusal(std::uint64_t incarnation);
@@ -36,7 +33,6 @@ class member_changes {
   bool is_restored() const;
 
   node_cluster& cluster_;
-  note_logger log_;
   std::size_t max_machines_;
   replica_id rolled_back_ = no_replica; ///< until it has a new disk. Meanwhile the members do not change
   std::vector<std::shared_ptr<const node_cluster::admin_call>> removals_;

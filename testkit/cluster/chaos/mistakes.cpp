@@ -1,16 +1,13 @@
 #include "testkit/cluster/chaos/mistakes.hpp"
 
 #include "protocol/small_state_machine.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
-#include "testkit/cluster/chaos/upgrades.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 
 #include <algorithm>
 
 namespace troupe::testkit::chaos {
 
 namespace {
-
-using namespace std::chrono_literals;
 
 constexpr std::uint64_t mistake_rng_stream = 277;
 
@@ -35,7 +32,7 @@ class lineage : public small_state_machine<lineage> {
 } // namespace
 
 /// In half of the runs, most machines keep the previous program. Going back must then always work.
-void add_mistake(schedule& plan) {
+void add_mistake(node_schedule& plan) {
   random_source rng(plan.seed, mistake_rng_stream);
   plan.has_mistake = plan.has_custom_state = true;
   plan.setup.previous->make_state = [] { return std::make_unique<lineage>('o'); };
@@ -43,14 +40,13 @@ void add_mistake(schedule& plan) {
   if (rng.bernoulli(0.5))
     plan.setup.version = plan.setup.previous->version;
   const auto upgraded = rng.bernoulli(0.5) ? std::max<std::size_t>(plan.setup.replicas / 2, 1) : SIZE_MAX;
-  std::erase_if(plan.faults, [upgraded](const fault& spec) {
-    return spec.persistent || spec.kind == fault_kind::rollback || spec.kind == fault_kind::backup ||
-           (spec.kind == fault_kind::upgrade && spec.targets.front().value >= upgraded);
+  std::erase_if(plan.faults, [upgraded](const node_fault& spec) {
+    return spec.persistent || spec.is<node_rollback_fault>() || spec.is<backup_fault>() ||
+           (spec.is<node_upgrade_fault>() && spec.targets.front().value >= upgraded);
   });
-  for (std::size_t number = 0; auto& spec : plan.faults)
-    spec.number = number++;
+  sort_and_number(plan.faults);
   // An earlier one would mostly stop the first upgraded node in its replay.
-  const auto first_upgrade = std::ranges::find(plan.faults, fault_kind::upgrade, &fault::kind)->at;
+  const auto first_upgrade = std::ranges::find_if(plan.faults, &node_fault::is<node_upgrade_fault>)->at;
   const auto begin = first_upgrade + uniform(rng, -1s, plan.fault_phase / 3);
   const double probability = one_of(rng, {0.03, 0.1, 0.5});
   for (auto& request : plan.requests)

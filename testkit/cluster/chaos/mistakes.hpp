@@ -5,14 +5,15 @@
 // The runs keep within the limits of docs/design/node.md: a crash spares the notes of the replies, as when
 // only the process is killed, and a second voter gets a program only after the first has been ready with it.
 
-#include "testkit/cluster/chaos/schedule.hpp"
 #include "testkit/cluster/node/node_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 
+struct node_schedule;
+
 /// Gives the plan its two programs, and some requests that they execute differently. Call after
 /// `add_upgrades`.
-void add_mistake(schedule& plan);
+void add_mistake(node_schedule& plan);
 
 class mistake_operator {
  public:

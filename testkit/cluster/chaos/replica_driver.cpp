@@ -1,13 +1,11 @@
 // Chaos runs of course replicas and of nodes, with the key-value store or a custom state machine.
 
 #include "protocol/request_entry.hpp"
-#include "testkit/cluster/chaos/cluster_driver.hpp"
-#include "testkit/cluster/chaos/member_changes.hpp"
-#include "testkit/cluster/chaos/mistakes.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
+#include "testkit/cluster/chaos/one_cluster.hpp"
+#include "testkit/cluster/chaos/replica_chaos.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
-#include "testkit/cluster/chaos/sustained_load.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
-#include "testkit/cluster/chaos/upgrades.hpp"
 #include "testkit/cluster/node/virtual_connection.hpp"
 #include "testkit/cluster/replica/course_cluster.hpp"
 
@@ -18,46 +16,46 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-/// What the drivers of both products share.
-template <class Cluster>
-class networked_driver : public cluster_driver, protected node_driver {
- public:
-  networked_driver(const schedule& plan, trace::recorder* recorder)
-      : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)) {}
+cluster_setup with_recorder(cluster_setup options, trace::recorder* recorder) {
+  options.recorder = recorder;
+  return options;
+}
 
-  node_driver& nodes() override { return *this; }
-  virtual_cluster& cluster() override { return cluster_; }
-  network_links& network() override { return cluster_.network(); }
-  void on_delivery_status(virtual_network::status_hook hook) override {
-    cluster_.on_delivery_status(std::move(hook));
+/// The requests of a run of either product, as planned and as submitted.
+struct client_requests {
+  networked_cluster& cluster;
+  const std::vector<planned_request>& planned;
+  std::size_t first_pending = 0;
+
+  duration longest_retry() const {
+    duration longest{0};
+    for (const auto& request : planned)
+      longest = std::max(longest, request.retry.retry_after);
+    return longest;
   }
-
-  std::size_t pending_requests() override {
+  std::size_t count_pending() {
     // Skip the completed prefix to avoid rescanning it on every step.
-    const auto& all = cluster_.requests();
+    const auto& all = cluster.requests();
     const auto is_pending = [](const tracked_request& request) {
       return !request.outcome && request.retry.retry_after != duration(0);
     };
-    while (first_pending_ < all.size() && !is_pending(all[first_pending_]))
-      ++first_pending_;
+    while (first_pending < all.size() && !is_pending(all[first_pending]))
+      ++first_pending;
     return static_cast<std::size_t>(
-        std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending_), all.end(), is_pending));
+        std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending), all.end(), is_pending));
   }
-
-  void verify(run_result& result) override {
-    result.violations = cluster_.verify();
-    result.history = cluster_.history();
-    count_requests(result);
-  }
-
- protected:
-  void count_requests(run_result& result) const {
-    for (const auto& request : cluster_.requests())
+  void count(run_result& result) const {
+    for (const auto& request : cluster.requests())
       ++(request.replied_at ? result.completed : result.abandoned);
+  }
+  void verify(run_result& result) const {
+    result.violations = cluster.verify();
+    result.history = cluster.history();
+    count(result);
   }
   std::vector<command> reads_of_all_keys() const {
     std::set<std::string> keys{"k0"};
-    for (const auto& request : schedule_.requests)
+    for (const auto& request : planned)
       if (request.command.size() > 1)
         keys.emplace(request.command[1]);
     std::vector<command> reads;
@@ -66,33 +64,29 @@ class networked_driver : public cluster_driver, protected node_driver {
       reads.push_back({"GET", key});
     return reads;
   }
-
-  const schedule& schedule_;
-  Cluster cluster_;
-
- private:
-  static cluster_setup with_recorder(cluster_setup options, trace::recorder* recorder) {
-    options.recorder = recorder;
-    return options;
-  }
-
-  std::size_t first_pending_ = 0;
 };
 
-class course_driver final : public networked_driver<course_cluster> {
+class course_driver final : public cluster_driver, public node_driver {
  public:
-  using networked_driver::networked_driver;
+  course_driver(const replica_schedule& plan, trace::recorder* recorder, const note_logger&)
+      : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)) {}
 
+  node_driver& nodes() override { return *this; }
+  virtual_cluster& cluster() override { return cluster_; }
+  network_links& network() override { return cluster_.network(); }
+  void on_delivery_status(virtual_network::status_hook hook) override {
+    cluster_.on_delivery_status(std::move(hook));
+  }
   std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
     return std::string(bytes);
   }
-  void submit(const planned_request& request) override {
+
+  void submit(const planned_request& request) {
     cluster_.submit(request.command, request.client, request.to, request.retry);
   }
-  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
-      cluster_.try_reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
-  }
+  duration longest_attempt() const override { return requests_.longest_retry(); }
+  std::size_t pending_requests() override { return requests_.count_pending(); }
+  void verify(run_result& result) override { requests_.verify(result); }
 
   /// Promotes the replicas one at a time.
   bool restore_membership(instant deadline) override {
@@ -117,7 +111,7 @@ class course_driver final : public networked_driver<course_cluster> {
 
   /// Final reads detect lost writes.
   void submit_final_requests() override {
-    for (const auto& read : reads_of_all_keys())
+    for (const auto& read : requests_.reads_of_all_keys())
       cluster_.submit(read, {0xCFFF}, no_replica, {.retry_after = schedule_.setup.raft.election_timeout_max});
   }
 
@@ -134,47 +128,27 @@ class course_driver final : public networked_driver<course_cluster> {
     return after > 0 && after < threshold_bytes;
   }
 
-  steady_state_checker steady_state_{cluster_, schedule_};
+  const replica_schedule& schedule_;
+  course_cluster cluster_;
+  client_requests requests_{cluster_, schedule_.requests};
+  steady_state_checker steady_state_{cluster_, schedule_.setup};
 };
 
-class troupe_node_driver final : public networked_driver<node_cluster> {
+class troupe_node_driver final : public cluster_driver {
  public:
-  troupe_node_driver(const schedule& plan, trace::recorder* recorder, note_logger log)
-      : networked_driver(plan, recorder), members_(cluster_, std::move(log)) {
-    if (plan.loaded != no_replica && !is_custom())
-      load_.emplace(cluster_, plan);
-    if (plan.has_mistake)
-      mistake_.emplace(cluster_);
+  troupe_node_driver(const node_schedule& plan, trace::recorder* recorder, const note_logger&)
+      : schedule_(plan), nodes_(plan, recorder) {}
+
+  operated_nodes& nodes() override { return nodes_; }
+  duration longest_attempt() const override {
+    return std::max(schedule_.setup.timeout, requests_.longest_retry());
   }
 
-  std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
-    return virtual_connection::describe(bytes);
-  }
-
-  void submit(const planned_request& request) override {
+  void submit(const planned_request& request) {
     const bool is_down = request.to != no_replica && !cluster_.is_alive(request.to);
     planned_.emplace(
         cluster_.submit(request.command, request.client, is_down ? no_replica : request.to, request.retry),
         request.number);
-  }
-  void set_call_times(replica_id id, call_times times) override { cluster_.set_call_times(id, times); }
-  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    if (spec.kind == fault_kind::log_clock_step)
-      cluster_.advance_log_clocks(spec.skew);
-    else if (spec.kind == fault_kind::reconnect)
-      cluster_.reset_connections(targets.front());
-    else if (spec.kind == fault_kind::silence)
-      for (const auto id : targets)
-        cluster_.silence_connections(id, spec.inbound);
-    else if (spec.kind == fault_kind::backup || spec.kind == fault_kind::transfer)
-      call_node(spec, targets.front());
-    else if (spec.kind == fault_kind::rollback)
-      members_.copy_and_roll_back(spec, targets.front());
-    else if (spec.kind != fault_kind::upgrade)
-      members_.inject(spec, targets);
-    else if (!mistake_ ||
-             mistake_->begins_install(targets.front(), spec.is_downgrade ? old_program : new_program))
-      upgrades_.inject(spec, targets);
   }
 
   /// A node's requests end at their timeout, so the earlier ones prove nothing.
@@ -193,19 +167,19 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
 
   std::size_t pending_requests() override {
     const auto probes = pending_probes();
-    std::erase_if(calls_, [](const auto& call) { return call->reply.has_value(); });
-    return probes + calls_.size() + networked_driver::pending_requests();
+    std::erase_if(nodes_.calls, [](const auto& call) { return call->reply.has_value(); });
+    return probes + nodes_.calls.size() + requests_.count_pending();
   }
 
   std::vector<std::string> repair() override {
-    return mistake_ ? mistake_->bring_back() : std::vector<std::string>();
+    return nodes_.mistake ? nodes_.mistake->bring_back() : std::vector<std::string>();
   }
-  bool restore_membership(instant deadline) override { return members_.restore(deadline); }
+  bool restore_membership(instant deadline) override { return nodes_.members.restore(deadline); }
 
   /// Final reads detect lost writes.
   void submit_final_requests() override {
     submit_probes({});
-    for (const auto& read : is_custom() ? distinct_reads() : reads_of_all_keys())
+    for (const auto& read : is_custom() ? distinct_reads() : requests_.reads_of_all_keys())
       probes_.push_back({read, no_replica});
   }
 
@@ -214,21 +188,22 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
   }
 
   std::vector<std::string> check_steady_state() override {
-    if (auto violation = upgrades_.await_version())
+    if (auto violation = nodes_.upgrades.await_version())
       return {std::move(*violation)};
-    return is_custom() ? std::vector<std::string>() : members_.check_agreement();
+    return is_custom() ? std::vector<std::string>() : nodes_.members.check_agreement();
   }
 
   void verify(run_result& result) override {
-    if (mistake_) { // the usual checks would report the mistake itself
-      result.violations = cluster_.violations().empty() ? mistake_->check_replies() : cluster_.violations();
-      return count_requests(result);
+    if (nodes_.mistake) { // the usual checks would report the mistake itself
+      result.violations =
+          cluster_.violations().empty() ? nodes_.mistake->check_replies() : cluster_.violations();
+      return requests_.count(result);
     }
-    networked_driver::verify(result);
+    requests_.verify(result);
     if (schedule_.troubled != no_replica && !is_custom())
       std::ranges::move(check_progress(cluster_, schedule_), std::back_inserter(result.violations));
-    if (load_)
-      std::ranges::move(load_->finish(), std::back_inserter(result.violations));
+    if (nodes_.load)
+      std::ranges::move(nodes_.load->finish(), std::back_inserter(result.violations));
     if (is_custom() && !result.passed())
       result.execution_order = execution_order();
   }
@@ -240,16 +215,6 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
     replica_id to;
     std::optional<request_number> attempt{};
   };
-
-  void call_node(const fault& spec, replica_id target) {
-    const bool is_backup = spec.kind == fault_kind::backup;
-    if (const auto caller = is_backup ? target : spec.others.front(); cluster_.is_alive(caller))
-      calls_.push_back(is_backup
-                           ? cluster_.begin_backup(caller)
-                           : cluster_.begin_transfer(caller, spec.number % 4 == 0 ? "" : to_string(target)));
-    if (is_backup && load_)
-      load_->on_backup(calls_.back());
-  }
 
   void repeat_probes() {
     std::erase_if(probes_, [this](const probe& next) {
@@ -299,25 +264,44 @@ class troupe_node_driver final : public networked_driver<node_cluster> {
     return numbers;
   }
 
-  member_changes members_;
-  upgrade_operator upgrades_{cluster_, schedule_};
-  std::optional<mistake_operator> mistake_;
-  std::optional<load_checker> load_;
+  const node_schedule& schedule_;
+  operated_nodes nodes_;
+  node_cluster& cluster_ = nodes_.cluster();
+  client_requests requests_{cluster_, schedule_.requests};
   std::vector<probe> probes_;
-  std::vector<std::shared_ptr<const node_cluster::admin_call>> calls_; ///< each must get an answer
-  std::map<request_number, std::size_t> planned_;                      ///< the numbers in the schedule
+  std::map<request_number, std::size_t> planned_; ///< the numbers in the schedule
 };
 
 } // namespace
 
-std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder,
-                                                    note_logger) {
-  return std::make_unique<course_driver>(plan, recorder);
+operated_nodes::operated_nodes(const node_schedule& plan, trace::recorder* recorder)
+    : nodes(with_recorder(plan.setup, recorder)), upgrades(nodes, plan) {
+  if (plan.loaded != no_replica && !plan.has_custom_state)
+    load.emplace(nodes);
+  if (plan.has_mistake)
+    mistake.emplace(nodes);
 }
 
-std::unique_ptr<cluster_driver> make_node_driver(const schedule& plan, trace::recorder* recorder,
-                                                 note_logger log) {
-  return std::make_unique<troupe_node_driver>(plan, recorder, std::move(log));
+std::string operated_nodes::describe_message(replica_id, replica_id, std::string_view bytes) const {
+  return virtual_connection::describe(bytes);
+}
+
+void operated_nodes::configure(replica_id id) {
+  call_times worst;
+  for (const auto& [slow, times] : slow_machines)
+    if (slow->is_active && std::ranges::contains(slow->targets, id))
+      for (const auto call : {&call_times::apply, &call_times::read, &call_times::load,
+                              &call_times::save_part, &call_times::load_part})
+        worst.*call = std::max(worst.*call, times.*call);
+  nodes.set_call_times(id, worst);
+}
+
+run_result replica_schedule::run(const event_logger& logger, trace::recorder* recorder) const {
+  return run_one_cluster<course_driver>(*this, logger, recorder);
+}
+
+run_result node_schedule::run(const event_logger& logger, trace::recorder* recorder) const {
+  return run_one_cluster<troupe_node_driver>(*this, logger, recorder);
 }
 
 } // namespace troupe::testkit::chaos

@@ -1,12 +1,9 @@
 // The random setup and requests of a chaos run of the course replica, or of the node.
 
 #include "actors/node/node_runtime.hpp"
-#include "testkit/cluster/chaos/mistakes.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
-#include "testkit/cluster/chaos/sustained_load.hpp"
-#include "testkit/cluster/chaos/target.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
+#include "testkit/cluster/chaos/replica_chaos.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
-#include "testkit/cluster/chaos/upgrades.hpp"
 #include "testkit/cluster/clients/throwing_store.hpp"
 
 #include <fmt/format.h>
@@ -17,8 +14,6 @@
 namespace troupe::testkit::chaos {
 
 namespace {
-
-using namespace std::chrono_literals;
 
 // ---- cluster options
 
@@ -113,7 +108,7 @@ command random_command(random_source& rng, const request_mix& mix, std::size_t n
   }
 }
 
-std::vector<planned_request> random_requests(random_source& rng, const schedule& plan) {
+std::vector<planned_request> random_requests(random_source& rng, const auto& plan) {
   const request_mix mix{uniform(rng, std::uint64_t{1}, std::uint64_t{12}),
                         uniform(rng, std::uint64_t{1}, std::uint64_t{4}),
                         rng.bernoulli(0.2) ? std::size_t{300} : 0,
@@ -144,48 +139,6 @@ std::vector<planned_request> random_requests(random_source& rng, const schedule&
   return all;
 }
 
-class course_replica final : public target {
- public:
-  bool is_server() const override { return false; }
-
-  void choose_setup(random_source& rng, schedule& plan) const override {
-    plan.setup = random_cluster_setup(plan.seed, rng);
-    plan.fault_phase = uniform(rng, 2s, 20s);
-  }
-  std::uint64_t choose_fault_limit(random_source& rng, fault_kind, const schedule&) const override {
-    return one_of<std::uint64_t>(rng, {0, 1, 3, 10, 30});
-  }
-  std::vector<planned_request> choose_requests(random_source& rng, const schedule& plan) const override {
-    return random_requests(rng, plan);
-  }
-
-  run_result run(const schedule& plan, const event_logger& logger, trace::recorder* recorder) const override {
-    return run_one_cluster(plan, logger, recorder, make_replica_driver);
-  }
-  std::string describe(const schedule& plan) const override {
-    const auto& options = plan.setup.raft;
-    return fmt::format(
-        "{} replicas; {} faults and {} requests in {:.3f} s\n"
-        "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
-        "clock rates {} ppm\n"
-        "network latency {} to {} us, storage latency {} us; max datagram {} bytes; snapshot after {} bytes",
-        plan.setup.replicas, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
-        in_seconds(options.election_timeout_min), in_seconds(options.election_timeout_max),
-        in_seconds(options.heartbeat_interval), in_seconds(options.lease), options.max_inflight_messages,
-        fmt::join(plan.setup.clock_rates, " "), plan.setup.network.delay.count() / 1000,
-        (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
-        plan.setup.storage_latency.count() / 1000, plan.setup.transport.max_datagram_bytes,
-        plan.setup.router.snapshot_after_bytes);
-  }
-  std::string describe(const planned_request& request) const override {
-    return fmt::format("{} {}{}{}", to_string(request.client), to_string(request.command),
-                       request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)),
-                       request.retry.retry_after > duration(0)
-                           ? fmt::format(", retry after {:.6f} s", in_seconds(request.retry.retry_after))
-                           : ", no retry");
-  }
-};
-
 /// The Raft options are those of a real node. Only some limits are lower, so that a short run reaches them.
 cluster_setup random_node_setup(std::uint64_t seed, random_source& rng) {
   cluster_setup options;
@@ -207,103 +160,119 @@ cluster_setup random_node_setup(std::uint64_t seed, random_source& rng) {
   return options;
 }
 
-constexpr std::uint64_t caller_rng_stream = 273;
+/// Some requests come in bursts, so that a fault finds several writes of one node in flight. Some reads
+/// throw.
+std::vector<planned_request> random_node_requests(const node_schedule& plan) {
+  random_source rng(plan.seed, request_rng_stream);
+  auto requests = random_requests(rng, plan);
+  const double burst_probability = one_of(rng, {0.0, 0.5, 0.9});
+  for (std::size_t i = 0; i < requests.size(); ++i) {
+    requests[i].retry = {};
+    if (i > 0 && rng.bernoulli(burst_probability))
+      requests[i].at =
+          std::min(requests[i].at, requests[i - 1].at + uniform(rng, 0us, plan.setup.network.delay));
+  }
+  for (auto& request : requests)
+    if (request.command[0] == "GET" && rng.bernoulli(0.05))
+      request.command = {throwing_store::throwing_read};
+  return requests;
+}
 
-class key_value_node final : public target {
- public:
-  bool is_server() const override { return false; }
-  bool has_fault(fault_kind kind) const override {
-    using enum fault_kind;
-    return kind == stall || kind == reconnect || kind == silence || kind == clock_jump ||
-           kind == startup_clock || kind == rollback || kind == upgrade ||
-           (!is_server_only(kind) && kind != duplicate);
+/// A node has neither links to clients, nor a thread for them. It can be asked for a transfer.
+void adapt_to_nodes(random_source& rng, node_schedule& plan) {
+  const auto adapt = [](auto& kind) {
+    if constexpr (requires { kind.scope; })
+      kind.scope = kind.scope == link_scope::clients ? link_scope::replicas : kind.scope;
+    if constexpr (requires { kind.thread; })
+      kind.thread = kind.thread == node_thread::clients ? node_thread::router : kind.thread;
+  };
+  for (auto& spec : plan.faults) {
+    std::visit(adapt, spec.kind);
+    if (spec.is<transfer_fault>() && plan.troubled == no_replica && rng.bernoulli(0.6))
+      spec.kind = transfer_call_fault{{static_cast<std::uint16_t>(rng.below(plan.setup.replicas))}};
   }
-
-  schedule generate(std::uint64_t seed, const schedule_options& options) const override {
-    auto plan = target::generate(seed, options);
-    if (options.faults.empty() && options.fault_phase == duration(0)) {
-      sometimes_trouble_one_member(plan);
-      sometimes_sustain_load(plan);
-    }
-    random_source rng(seed, caller_rng_stream);
-    for (auto& spec : plan.faults) { // a node has neither links to clients, nor a thread for them
-      spec.scope = spec.scope == link_scope::clients ? link_scope::replicas : spec.scope;
-      spec.thread = spec.thread == node_thread::clients ? node_thread::router : spec.thread;
-      spec.is_of_node = true;
-      if (spec.kind == fault_kind::transfer && plan.troubled == no_replica && rng.bernoulli(0.6))
-        spec.others = {{static_cast<std::uint16_t>(rng.below(plan.setup.replicas))}};
-    }
-    const bool has_own_checks = plan.troubled != no_replica || plan.loaded != no_replica;
-    if (options.has_upgrades && (options.faults.empty() ? !has_own_checks && rng.bernoulli(0.5)
-                                                        : options.faults.contains(fault_kind::upgrade))) {
-      plan.setup.previous = {plan.setup.make_state, plan.setup.version++};
-      add_upgrades(plan);
-      if (rng.bernoulli(0.5))
-        add_mistake(plan);
-    }
-    return plan;
-  }
-  void choose_setup(random_source& rng, schedule& plan) const override {
-    plan.setup = random_node_setup(plan.seed, rng);
-    plan.request_timeout = plan.setup.timeout;
-    plan.fault_phase = uniform(rng, 2s, 20s);
-  }
-  std::uint64_t choose_fault_limit(random_source& rng, fault_kind, const schedule&) const override {
-    return one_of<std::uint64_t>(rng, {0, 0, 0, 1, 1, 3, 10});
-  }
-  /// Some requests come in bursts, so that a fault finds several writes of one node in flight. Some reads
-  /// throw.
-  std::vector<planned_request> choose_requests(random_source& rng, const schedule& plan) const override {
-    auto requests = random_requests(rng, plan);
-    const double burst_probability = one_of(rng, {0.0, 0.5, 0.9});
-    for (std::size_t i = 0; i < requests.size(); ++i) {
-      requests[i].retry = {};
-      if (i > 0 && rng.bernoulli(burst_probability))
-        requests[i].at =
-            std::min(requests[i].at, requests[i - 1].at + uniform(rng, 0us, plan.setup.network.delay));
-    }
-    for (auto& request : requests)
-      if (request.command[0] == "GET" && rng.bernoulli(0.05))
-        request.command = {throwing_store::throwing_read};
-    return requests;
-  }
-
-  run_result run(const schedule& plan, const event_logger& logger, trace::recorder* recorder) const override {
-    return run_one_cluster(plan, logger, recorder, make_node_driver);
-  }
-  std::string describe(const schedule& plan) const override {
-    const auto& setup = plan.setup;
-    return fmt::format(
-        "{} nodes{}; {} faults and {} requests in {:.3f} s\n"
-        "timeout {:g} s, longest call {:g} s, at most {} uncommitted entries, clock rates {} ppm\n"
-        "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
-        setup.replicas,
-        plan.troubled != no_replica ? ", of which " + to_string(plan.troubled) + " is troubled"
-        : plan.loaded != no_replica ? ", of which " + to_string(plan.loaded) + " is under load"
-        : plan.has_mistake          ? ", whose new program has a mistake"
-                                    : "",
-        plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase), in_seconds(setup.timeout),
-        in_seconds(setup.max_call_time), setup.raft.max_uncommitted_entries,
-        fmt::join(setup.clock_rates, " "), setup.network.delay / 1us,
-        (setup.network.delay + setup.network.jitter) / 1us, setup.storage_latency / 1us,
-        setup.router.snapshot_after_bytes);
-  }
-  std::string describe(const planned_request& request) const override {
-    return fmt::format("{} {}{}", to_string(request.client), to_string(request.command),
-                       request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)));
-  }
-};
+}
 
 } // namespace
 
-const target& node_target() {
-  static const key_value_node instance;
-  return instance;
+replica_schedule generate_replica_schedule(std::uint64_t seed, const schedule_options& options,
+                                           bool durable) {
+  random_source setup_rng(seed, setup_rng_stream), request_rng(seed, request_rng_stream);
+  replica_schedule plan{seed, random_cluster_setup(seed, setup_rng), uniform(setup_rng, 2s, 20s)};
+  plan.setup.durable = durable;
+  const auto limit = [](random_source& rng, const auto&) {
+    return one_of<std::uint64_t>(rng, {0, 1, 3, 10, 30});
+  };
+  add_random_faults(plan, options, limit, any_persistent_kind<replica_fault_kind>);
+  plan.requests = random_requests(request_rng, plan);
+  return plan;
 }
 
-const target& replica_target() {
-  static const course_replica instance;
-  return instance;
+std::string replica_schedule::describe() const {
+  const auto& options = setup.raft;
+  return fmt::format(
+      "{} replicas; {} faults and {} requests in {:.3f} s\n"
+      "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
+      "clock rates {} ppm\n"
+      "network latency {} to {} us, storage latency {} us; max datagram {} bytes; snapshot after {} bytes",
+      setup.replicas, faults.size(), requests.size(), in_seconds(fault_phase),
+      in_seconds(options.election_timeout_min), in_seconds(options.election_timeout_max),
+      in_seconds(options.heartbeat_interval), in_seconds(options.lease), options.max_inflight_messages,
+      fmt::join(setup.clock_rates, " "), setup.network.delay.count() / 1000,
+      (setup.network.delay + setup.network.jitter).count() / 1000, setup.storage_latency.count() / 1000,
+      setup.transport.max_datagram_bytes, setup.router.snapshot_after_bytes);
+}
+
+std::string replica_schedule::describe(const planned_request& request) {
+  const auto retry_after = request.retry.retry_after;
+  return node_schedule::describe(request) +
+         (retry_after > 0s ? fmt::format(", retry after {:.6f} s", in_seconds(retry_after)) : ", no retry");
+}
+
+node_schedule generate_node_schedule(std::uint64_t seed, const schedule_options& options, bool has_upgrades) {
+  constexpr std::uint64_t caller_rng_stream = 273;
+  random_source setup_rng(seed, setup_rng_stream), rng(seed, caller_rng_stream);
+  node_schedule plan{seed, random_node_setup(seed, setup_rng), uniform(setup_rng, 2s, 20s)};
+  const auto limit = [](random_source& any, const auto&) {
+    return one_of<std::uint64_t>(any, {0, 0, 0, 1, 1, 3, 10});
+  };
+  add_random_faults(plan, options, limit, any_persistent_kind<node_fault_kind>);
+  plan.requests = random_node_requests(plan);
+  if (options.faults.empty() && options.fault_phase == 0s) {
+    sometimes_trouble_one_member(plan);
+    sometimes_sustain_load(plan);
+  }
+  adapt_to_nodes(rng, plan);
+  const bool has_own_checks = plan.troubled != no_replica || plan.loaded != no_replica;
+  if (has_upgrades && (options.faults.empty() ? !has_own_checks && rng.bernoulli(0.5)
+                                              : options.allows(node_upgrade_fault::name))) {
+    plan.setup.previous = {plan.setup.make_state, plan.setup.version++};
+    add_upgrades(plan);
+    if (rng.bernoulli(0.5))
+      add_mistake(plan);
+  }
+  return plan;
+}
+
+std::string node_schedule::describe() const {
+  return fmt::format(
+      "{} nodes{}; {} faults and {} requests in {:.3f} s\n"
+      "timeout {:g} s, longest call {:g} s, at most {} uncommitted entries, clock rates {} ppm\n"
+      "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
+      setup.replicas,
+      troubled != no_replica ? ", of which " + to_string(troubled) + " is troubled"
+      : loaded != no_replica ? ", of which " + to_string(loaded) + " is under load"
+      : has_mistake          ? ", whose new program has a mistake"
+                             : "",
+      faults.size(), requests.size(), in_seconds(fault_phase), in_seconds(setup.timeout),
+      in_seconds(setup.max_call_time), setup.raft.max_uncommitted_entries, fmt::join(setup.clock_rates, " "),
+      setup.network.delay / 1us, (setup.network.delay + setup.network.jitter) / 1us,
+      setup.storage_latency / 1us, setup.router.snapshot_after_bytes);
+}
+
+std::string node_schedule::describe(const planned_request& request) {
+  return fmt::format("{} {}{}", to_string(request.client), to_string(request.command),
+                     request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)));
 }
 
 } // namespace troupe::testkit::chaos

@@ -1,12 +1,4 @@
-#include "testkit/cluster/chaos/run.hpp"
-
-#include "testkit/cluster/chaos/fault_injector.hpp"
-#include "testkit/cluster/chaos/run_monitor.hpp"
-#include "testkit/cluster/chaos/target.hpp"
-
-#include <fmt/format.h>
-
-#include <algorithm>
+#include "testkit/cluster/chaos/one_cluster.hpp"
 
 namespace troupe::testkit::chaos {
 
@@ -16,40 +8,26 @@ using namespace std::chrono_literals;
 
 class chaos_run {
  public:
-  chaos_run(const schedule& plan, const event_logger& logger, trace::recorder* recorder,
-            driver_factory& make_driver)
-      : schedule_(plan), recorder_(recorder), monitor_([this] { return cluster_.now(); }, logger),
-        driver_(make_driver(plan, recorder, notes())), cluster_(driver_->nodes().cluster()),
-        start_(cluster_.now()), faults_(plan, driver_->nodes(), notes()) {
-    monitor_.watch(driver_->nodes(), "");
-    monitor_.schedule_requests(plan, cluster_, [this](const auto& request) { driver_->submit(request); });
-  }
+  chaos_run(cluster_driver& driver, fault_injector& faults, run_monitor& monitor, duration election_timeout)
+      : driver_(driver), faults_(faults), monitor_(monitor), election_timeout_(election_timeout) {}
 
-  run_result run_schedule() {
-    if (!cluster_.run_until([this] { return has_violation(); }, start_ + schedule_.fault_phase)) {
+  run_result run(duration fault_phase) {
+    if (!cluster_.run_until([this] { return has_violation(); }, start_ + fault_phase)) {
       if (const auto faulty = faults_.end_fault_phase())
         check_availability(*faulty);
       if (!has_violation()) {
         faults_.heal_all();
-        violations_ = driver_->repair();
+        violations_ = driver_.repair();
       }
       if (!has_violation())
         check_recovery();
       if (!has_violation())
-        violations_ = driver_->check_steady_state();
+        violations_ = driver_.check_steady_state();
     }
     return finish();
   }
 
  private:
-  note_logger notes() {
-    return [this](const std::string& text) {
-      monitor_.log(text);
-      if (recorder_)
-        recorder_->record_event("fault", "", text, cluster_.now());
-    };
-  }
-
   bool has_violation() const { return !violations_.empty() || !cluster_.violations().empty(); }
 
   /// Returns false at the deadline.
@@ -59,20 +37,17 @@ class chaos_run {
 
   /// The timeout for liveness checks, scaled to this run's election timeout and client retry interval.
   duration liveness_timeout(int retries) const {
-    duration max_retry_interval = schedule_.request_timeout;
-    for (const auto& request : schedule_.requests)
-      max_retry_interval = std::max(max_retry_interval, request.retry.retry_after);
-    return 20 * schedule_.setup.raft.election_timeout_max + retries * max_retry_interval + 10s;
+    return 20 * election_timeout_ + retries * driver_.longest_attempt() + 10s;
   }
 
   /// Waits for another period whenever earlier requests have completed. A probe queues behind them, and each
   /// slow script among them takes a commit of its own, which lasts seconds if all disks are slow.
   bool await_probes() {
     for (;;) {
-      const auto pending = driver_->pending_requests();
-      if (wait_for([&] { return driver_->pending_probes() == 0; }, cluster_.now() + liveness_timeout(30)))
+      const auto pending = driver_.pending_requests();
+      if (wait_for([&] { return driver_.pending_probes() == 0; }, cluster_.now() + liveness_timeout(30)))
         return true;
-      if (driver_->pending_requests() >= pending)
+      if (driver_.pending_requests() >= pending)
         return false;
     }
   }
@@ -83,11 +58,11 @@ class chaos_run {
     if (!cluster_.has_quorum_without(faulty))
       return;
     const auto start_time = cluster_.now();
-    driver_->submit_probes(faulty);
+    driver_.submit_probes(faulty);
     // A pending membership change may since have made the faulty nodes necessary for a quorum.
     if (!await_probes() && cluster_.has_quorum_without(faulty))
       fail(fmt::format("majority stays available: {} requests pending {:.1f} s after all but one fault ended",
-                       driver_->pending_probes(), seconds_since(start_time)));
+                       driver_.pending_probes(), seconds_since(start_time)));
   }
 
   /// Liveness: every retried request completes and all nodes converge within `liveness_timeout`.
@@ -95,18 +70,18 @@ class chaos_run {
     const auto start_time = cluster_.now();
     const auto deadline = start_time + liveness_timeout(10);
     const auto await_requests = [&](std::string_view what) {
-      if (!wait_for([&] { return driver_->pending_requests() == 0; }, deadline))
+      if (!wait_for([&] { return driver_.pending_requests() == 0; }, deadline))
         fail(fmt::format("every request eventually completes: {} {} pending {:.1f} s after the faults ended",
-                         driver_->pending_requests(), what, seconds_since(start_time)));
+                         driver_.pending_requests(), what, seconds_since(start_time)));
     };
     await_requests("requests");
     if (has_violation())
       return;
-    if (!driver_->restore_membership(deadline) && !has_violation())
+    if (!driver_.restore_membership(deadline) && !has_violation())
       fail(fmt::format("membership changes eventually succeed: not all replicas are voters {:.1f} s after "
                        "the faults ended",
                        seconds_since(start_time)));
-    driver_->submit_final_requests();
+    driver_.submit_final_requests();
     await_requests("final reads");
     if (!wait_for([&] { return has_converged(); }, deadline))
       fail(fmt::format(
@@ -115,7 +90,7 @@ class chaos_run {
     result_.recovery_time = cluster_.now() - start_time;
   }
 
-  bool has_converged() const { return cluster_.has_converged() && !driver_->is_applying(); }
+  bool has_converged() const { return cluster_.has_converged() && !driver_.is_applying(); }
 
   double seconds_since(instant when) const { return in_seconds(cluster_.now() - when); }
 
@@ -133,7 +108,7 @@ class chaos_run {
   void fail(std::string violation) { violations_.push_back(std::move(violation)); }
 
   run_result finish() {
-    driver_->verify(result_);
+    driver_.verify(result_);
     result_.violations.insert(result_.violations.end(), violations_.begin(), violations_.end());
     cluster_.trace_violations(result_.violations);
     monitor_.count_progress(cluster_);
@@ -148,39 +123,26 @@ class chaos_run {
                           fmt::format("{} {}", cluster_.core(id).commit_index().value, checksum));
       }
     result_.hash = monitor_.hash.value();
-    if (recorder_)
-      recorder_->end(cluster_.now());
+    if (auto* const recorder = cluster_.recorder())
+      recorder->end(cluster_.now());
     return std::move(result_);
   }
 
-  const schedule& schedule_;
-  trace::recorder* recorder_;
-  std::vector<std::string> violations_; ///< of liveness and the steady state
-  run_monitor monitor_;
+  cluster_driver& driver_;
+  fault_injector& faults_;
+  run_monitor& monitor_;
+  duration election_timeout_;
   run_result& result_ = monitor_.result;
-  std::unique_ptr<cluster_driver> driver_;
-  virtual_cluster& cluster_;
-  instant start_;
-  fault_injector faults_;
+  virtual_cluster& cluster_ = driver_.nodes().cluster();
+  instant start_ = cluster_.now();
+  std::vector<std::string> violations_; ///< of liveness and the steady state
 };
 
 } // namespace
 
-std::string run_result::violated_invariant() const {
-  return violations.empty() ? "" : violations.front().substr(0, violations.front().find(':'));
-}
-
-run_result run_schedule(const schedule& plan, const event_logger& logger, trace::recorder* recorder) {
-  try {
-    return plan.target->run(plan, logger, recorder);
-  } catch (const usage_error& error) {
-    throw usage_error(fmt::format("{} (in the chaos run of seed {})", error.what(), plan.seed));
-  }
-}
-
-run_result run_one_cluster(const schedule& plan, const event_logger& logger, trace::recorder* recorder,
-                           driver_factory& make_driver) {
-  return chaos_run(plan, logger, recorder, make_driver).run_schedule();
+run_result run_phases(cluster_driver& driver, fault_injector& faults, run_monitor& monitor,
+                      duration fault_phase, duration election_timeout) {
+  return chaos_run(driver, faults, monitor, election_timeout).run(fault_phase);
 }
 
 } // namespace troupe::testkit::chaos

@@ -1,13 +1,10 @@
 #pragma once
-// Runs a chaos schedule: a fault phase with client requests, then a recovery phase that checks liveness.
+// Runs the schedule of any program.
 
 #include "testkit/check/history/history.hpp"
 #include "testkit/cluster/chaos/schedule.hpp"
 
-#include <cstdint>
 #include <functional>
-#include <string>
-#include <vector>
 
 namespace troupe::testkit::chaos {
 
@@ -38,12 +35,18 @@ struct run_result {
 
   bool passed() const { return violations.empty(); }
   /// The name of the first violated invariant, such as "log matching"; "" if the run passed.
-  std::string violated_invariant() const;
+  std::string violated_invariant() const {
+    return passed() ? "" : violations.front().substr(0, violations.front().find(':'));
+  }
 };
 
 /// Runs a schedule to its end or to the first violation. The result is deterministic. `logger` and `recorder`
 /// are optional and slow the run down. Shards record no trace, because their nodes have the same ids.
-run_result run_schedule(const schedule& plan, const event_logger& logger = nullptr,
-                        trace::recorder* recorder = nullptr);
+run_result run_schedule(const auto& plan, const event_logger& logger = nullptr,
+                        trace::recorder* recorder = nullptr) try {
+  return plan.run(logger, recorder);
+} catch (const usage_error& error) {
+  throw usage_error(fmt::format("{} (in the chaos run of seed {})", error.what(), plan.seed));
+}
 
 } // namespace troupe::testkit::chaos

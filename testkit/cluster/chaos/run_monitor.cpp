@@ -35,16 +35,6 @@ void run_monitor::count_message(replica_id from, std::string_view bytes, deliver
   hash.add(static_cast<char>('0' + static_cast<int>(status)), clock_(), from, bytes);
 }
 
-void run_monitor::schedule_requests(const schedule& plan, virtual_cluster& timers,
-                                    const std::function<void(const planned_request&)>& submit) {
-  for (const auto& request : plan.requests)
-    timers.schedule_at(clock_() + request.at, [this, &plan, &request, submit] {
-      if (logger_)
-        log(describe(plan, request));
-      submit(request);
-    });
-}
-
 void run_monitor::count_progress(virtual_cluster& cluster) {
   result.steps += cluster.steps();
   for (const auto& entry : cluster.committed())

@@ -21,8 +21,14 @@ class run_monitor {
   void watch(node_driver& nodes, const std::string& prefix);
   void count_message(replica_id from, std::string_view bytes, delivery_status status);
   /// Logs and submits each request of the schedule at its time, counted from now.
-  void schedule_requests(const schedule& plan, virtual_cluster& timers,
-                         const std::function<void(const planned_request&)>& submit);
+  void schedule_requests(const auto& plan, virtual_cluster& timers, const auto& submit) {
+    for (const auto& request : plan.requests)
+      timers.schedule_at(clock_() + request.at, [this, &plan, &request, submit] {
+        if (logger_)
+          log(describe_request(plan, request));
+        submit(request);
+      });
+  }
   /// Adds the steps and the membership changes of a cluster to the result.
   void count_progress(virtual_cluster& cluster);
 

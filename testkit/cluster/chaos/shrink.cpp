@@ -8,17 +8,17 @@ namespace {
 
 class shrinker {
  public:
-  shrinker(schedule plan, const std::string& invariant, const rerun_fn& rerun, std::size_t max_reruns)
-      : original_(plan.requests), best_(std::move(plan)), invariant_(invariant), rerun_(rerun),
-        max_reruns_(max_reruns) {}
+  shrinker(selection items, const std::string& invariant, const rerun_fn& rerun, std::size_t max_reruns)
+      : best_(std::move(items)), invariant_(invariant), rerun_(rerun), max_reruns_(max_reruns) {}
 
-  shrink_result run(bool removes_groups) {
+  /// @param sequence  the requests, if groups of them are to be removed too
+  shrink_result run(const std::vector<planned_request>* sequence) {
     // Iterate to a fixed point: removing a fault can make requests unnecessary, and vice versa.
     bool smaller = true;
     while (smaller && !exhausted()) {
       smaller = reduce(best_.faults);
       smaller = reduce(best_.requests) || smaller;
-      smaller = smaller || (removes_groups && (remove_groups() || replace_range()));
+      smaller = smaller || (sequence && (remove_groups() || replace_range(*sequence)));
     }
     return {std::move(best_), reruns_, !exhausted()};
   }
@@ -28,8 +28,7 @@ class shrinker {
 
   /// Tries to remove ever smaller chunks, down to single items. Works backwards, because later items cannot
   /// affect earlier events. `items` refers to a member of `best_`.
-  template <class Item>
-  bool reduce(std::vector<Item>& items) {
+  bool reduce(std::vector<std::size_t>& items) {
     const auto before = items.size();
     for (auto chunk = items.size(); chunk >= 1; chunk /= 2) {
       for (auto end = items.size(); end > 0 && !exhausted();) {
@@ -62,21 +61,23 @@ class shrinker {
   }
 
   /// Returns one removed request for each command that the remaining ones have.
-  std::vector<planned_request> spare_requests() const {
-    const auto& items = best_.requests;
-    std::vector<planned_request> spares;
-    for (const auto& request : original_)
-      if (std::ranges::count(items, request.number, &planned_request::number) == 0 &&
-          std::ranges::count(items, request.command, &planned_request::command) > 0 &&
-          std::ranges::count(spares, request.command, &planned_request::command) == 0)
-        spares.push_back(request);
+  std::vector<std::size_t> spare_requests(const std::vector<planned_request>& all) const {
+    const auto command_of = [&](std::size_t number) -> const command& {
+      return std::ranges::find(all, number, &planned_request::number)->command;
+    };
+    std::vector<std::size_t> spares;
+    for (const auto& request : all)
+      if (!std::ranges::contains(best_.requests, request.number) &&
+          std::ranges::contains(best_.requests, request.command, command_of) &&
+          !std::ranges::contains(spares, request.command, command_of))
+        spares.push_back(request.number);
     return spares;
   }
 
   /// Tries to replace a range of requests with a single one, the longest range first.
-  bool replace_range() {
+  bool replace_range(const std::vector<planned_request>& all) {
     auto& items = best_.requests;
-    const auto spares = spare_requests();
+    const auto spares = spare_requests(all);
     for (auto length = std::ssize(items) - 1; length >= 2; --length)
       for (std::ptrdiff_t first = 0; first + length <= std::ssize(items) && !exhausted(); ++first)
         for (const auto& spare : spares) {
@@ -89,8 +90,7 @@ class shrinker {
   }
 
   /// Replaces `items` with `fewer`, if the run then still fails.
-  template <class Item>
-  bool try_instead(std::vector<Item>& items, std::vector<Item>& fewer) {
+  bool try_instead(std::vector<std::size_t>& items, std::vector<std::size_t>& fewer) {
     std::swap(items, fewer);
     if (!exhausted() && fails())
       return true;
@@ -103,8 +103,7 @@ class shrinker {
     return rerun_(best_) == invariant_;
   }
 
-  std::vector<planned_request> original_;
-  schedule best_;
+  selection best_;
   const std::string& invariant_;
   const rerun_fn& rerun_;
   std::size_t max_reruns_;
@@ -113,14 +112,14 @@ class shrinker {
 
 } // namespace
 
-shrink_result shrink(schedule plan, const std::string& invariant, const rerun_fn& rerun,
+shrink_result shrink(selection items, const std::string& invariant, const rerun_fn& rerun,
                      std::size_t max_reruns) {
-  return shrinker(std::move(plan), invariant, rerun, max_reruns).run(false);
+  return shrinker(std::move(items), invariant, rerun, max_reruns).run(nullptr);
 }
 
-shrink_result shrink_sequence(schedule plan, const std::string& invariant, const rerun_fn& rerun,
-                              std::size_t max_reruns) {
-  return shrinker(std::move(plan), invariant, rerun, max_reruns).run(true);
+shrink_result shrink_sequence(selection items, const std::vector<planned_request>& requests,
+                              const std::string& invariant, const rerun_fn& rerun, std::size_t max_reruns) {
+  return shrinker(std::move(items), invariant, rerun, max_reruns).run(&requests);
 }
 
 } // namespace troupe::testkit::chaos

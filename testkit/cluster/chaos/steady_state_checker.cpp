@@ -19,8 +19,8 @@ duration with_margin(duration interval) { return interval * 6 / 5 + 1ms; }
 
 } // namespace
 
-steady_state_checker::steady_state_checker(networked_cluster& cluster, const schedule& plan)
-    : cluster_(cluster), options_(plan.setup.raft), latency_(plan.setup.network.delay) {
+steady_state_checker::steady_state_checker(networked_cluster& cluster, const cluster_setup& setup)
+    : cluster_(cluster), options_(setup.raft), latency_(setup.network.delay) {
   cluster.on_message(
       [this](replica_id from, replica_id to, const peer_message& message) { on_message(from, to, message); });
 }

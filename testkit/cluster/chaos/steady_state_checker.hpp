@@ -19,7 +19,7 @@ namespace troupe::testkit::chaos {
 class steady_state_checker {
  public:
   /// Installs the cluster's `on_message` hook.
-  steady_state_checker(networked_cluster& cluster, const schedule& plan);
+  steady_state_checker(networked_cluster& cluster, const cluster_setup& setup);
   steady_state_checker(const steady_state_checker&) = delete;
   steady_state_checker& operator=(const steady_state_checker&) = delete;
 

@@ -1,6 +1,6 @@
 #include "testkit/cluster/chaos/sustained_load.hpp"
 
-#include "testkit/cluster/chaos/random_values.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 #include "testkit/cluster/chaos/troubled_member.hpp"
 
 #include <fmt/format.h>
@@ -8,8 +8,6 @@
 namespace troupe::testkit::chaos {
 
 namespace {
-
-using namespace std::chrono_literals;
 
 constexpr std::uint64_t load_rng_stream = 311;
 constexpr duration load_begins_at = 2s, load_phase = 32s;
@@ -28,7 +26,7 @@ std::string noise(random_source& rng) {
 
 } // namespace
 
-void sometimes_sustain_load(schedule& plan) {
+void sometimes_sustain_load(node_schedule& plan) {
   random_source rng(plan.seed, load_rng_stream);
   if (!rng.bernoulli(0.1))
     return;
@@ -42,41 +40,28 @@ void sometimes_sustain_load(schedule& plan) {
 
   const call_times times{.apply = uniform(rng, 80ms, 200ms), .save_part = uniform(rng, 1ms, 10ms)};
   for (std::size_t i = 0; i < plan.setup.replicas; ++i) {
-    auto& slow = plan.faults.emplace_back(fault{.kind = fault_kind::slow_machine,
-                                                .at = 1s,
-                                                .length = load_phase - 1s,
-                                                .targets = {node(i)},
-                                                .others = {}});
-    slow.times = times;
+    auto slow = times;
     if (node(i) == plan.loaded && rng.bernoulli(0.5))
-      slow.times.apply /= 2;
+      slow.apply /= 2;
+    plan.faults.push_back(
+        {.at = 1s, .length = load_phase - 1s, .targets = {node(i)}, .kind = slow_machine_fault{slow}});
   }
-  plan.faults.push_back({.kind = fault_kind::backup,
-                         .at = uniform(rng, 5s, 15s),
-                         .targets = {node(rng.below(5))},
-                         .others = {}});
+  plan.faults.push_back(
+      {.at = uniform(rng, 5s, 15s), .targets = {node(rng.below(5))}, .kind = backup_fault{}});
 
   const auto interval = times.apply * 2 / one_of(rng, {1, 4, 10});
+  const auto add_write = [&](duration at, replica_id to, const std::string& key, const std::string& value) {
+    plan.requests.push_back({0, at, first_client, to, {"SET", key, value}, {}});
+  };
   for (auto at = load_begins_at; at < load_phase; at += interval)
-    plan.requests.push_back({0,
-                             at,
-                             first_client,
-                             plan.loaded,
-                             {"SET", fmt::format("k{}", plan.requests.size() % load_keys), noise(rng)},
-                             {},
-                             {}});
+    add_write(at, plan.loaded, fmt::format("k{}", plan.requests.size() % load_keys), noise(rng));
   for (auto at = load_begins_at; at < load_phase && plan.setup.replicas > 1; at += 2s)
-    plan.requests.push_back({0,
-                             at,
-                             first_client,
-                             node(plan.loaded.value + 1U),
-                             {"SET", "small", fmt::format("v{}", at / 1s)},
-                             {},
-                             {}});
-  sort_and_number(plan);
+    add_write(at, node(plan.loaded.value + 1U), "small", fmt::format("v{}", at / 1s));
+  sort_and_number(plan.faults);
+  sort_and_number(plan.requests);
 }
 
-load_checker::load_checker(node_cluster& cluster, const schedule& plan) : cluster_(cluster), plan_(plan) {
+load_checker::load_checker(node_cluster& cluster) : cluster_(cluster) {
   for (auto at = load_begins_at; at < load_phase; at += 500ms)
     cluster.schedule_at(cluster.now() + at, [this] { sample_logs(); });
 }

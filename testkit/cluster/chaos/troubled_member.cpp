@@ -2,7 +2,7 @@
 
 #include "actors/node/node_runtime.hpp"
 #include "protocol/request_entry.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 
 #include <fmt/format.h>
 
@@ -10,9 +10,7 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-using namespace std::chrono_literals;
-
-constexpr std::uint64_t trouble_rng_stream = 210; // distinct from those in schedule.cpp and machine_chaos.cpp
+constexpr std::uint64_t trouble_rng_stream = 210;
 constexpr duration trouble_phase = 25s;
 constexpr duration max_wait = 5s;
 /// A leader gives up a backlog on its own link only after `raft::options::max_commit_delay`, or twice that.
@@ -21,7 +19,7 @@ constexpr std::chrono::milliseconds max_time_error = 1s;
 
 class trouble_planner {
  public:
-  trouble_planner(random_source& rng, schedule& plan) : rng_(rng), plan_(plan) {}
+  trouble_planner(random_source& rng, node_schedule& plan) : rng_(rng), plan_(plan) {}
 
   void choose_setup() {
     use_plain_cluster(plan_, rng_, 3);
@@ -33,46 +31,41 @@ class trouble_planner {
 
   void add_trouble() {
     if (rng_.bernoulli(0.5))
-      add_fault(fault_kind::transfer, began_at_ - 500ms, 0s);
+      add_fault(transfer_fault{}, began_at_ - 500ms, 0s);
     switch (rng_.below(6)) {
     case 0:
-      add_lasting(fault_kind::slow_machine).times = {.apply = uniform(rng_, 100ms, 400ms),
-                                                     .load = uniform(rng_, 0s, 10s)};
+      add_lasting(slow_machine_fault{{.apply = uniform(rng_, 100ms, 400ms), .load = uniform(rng_, 0s, 10s)}});
       return add_burst(healthy_node(), {"SET", "burst", "v"});
     case 1:
-      add_lasting(fault_kind::stall).thread = node_thread::router;
+      add_lasting(stall_fault{node_thread::router});
       return;
     case 2:
-      add_lasting(fault_kind::slow_disk).latency = 1h;
+      add_lasting(slow_disk_fault{1h});
       return;
-    case 3: { // reads are slow wherever they run
-      auto& slow = add_lasting(fault_kind::slow_machine);
-      slow.targets = {{0}, {1}, {2}};
-      slow.times.read = uniform(rng_, 50ms, 150ms);
+    case 3: // reads are slow wherever they run
+      add_lasting(slow_machine_fault{{.read = uniform(rng_, 50ms, 150ms)}}).targets = first_replicas(3);
       return add_burst(plan_.troubled, {"GET", "burst"});
-    }
     case 4: {
-      auto& link = add_lasting(fault_kind::throttle);
-      link.scope = link_scope::from_target;
-      link.bandwidth = uniform(rng_, std::uint64_t{20'000}, std::uint64_t{125'000});
-      return add_burst(plan_.troubled, {"SET", "burst", std::string(link.bandwidth / 20, 'x')});
+      const auto bandwidth = uniform(rng_, std::uint64_t{20'000}, std::uint64_t{125'000});
+      add_lasting(throttle_fault{link_scope::from_target, {bandwidth}});
+      return add_burst(plan_.troubled, {"SET", "burst", std::string(bandwidth / 20, 'x')});
     }
     default: // it starts with a wrong date, which is corrected later
-      add_fault(fault_kind::clock_jump, began_at_, uniform(rng_, 2s, trouble_phase - began_at_)).skew =
-          one_of(rng_, {-1, 1}) * one_of<std::chrono::milliseconds>(rng_, {1min, 1h, 24h});
-      add_fault(fault_kind::crash, began_at_, uniform(rng_, 1ms, 1s));
+      const auto skew = one_of(rng_, {-1, 1}) * one_of<std::chrono::milliseconds>(rng_, {1min, 1h, 24h});
+      add_fault(clock_jump_fault{skew}, began_at_, uniform(rng_, 2s, trouble_phase - began_at_));
+      add_fault(crash_fault{}, began_at_, uniform(rng_, 1ms, 1s));
     }
   }
 
   /// Each has ended, and the cluster has had time to settle, before the next begins. No transfer goes to a
   /// hung disk: that holds up the writes until it times out, so a node never chooses such a successor.
   void add_leader_changes() {
-    const bool has_hung_disk = std::ranges::count(plan_.faults, fault_kind::slow_disk, &fault::kind) > 0;
+    const bool has_hung_disk = std::ranges::any_of(plan_.faults, &node_fault::is<slow_disk_fault>);
     for (auto at = began_at_ + uniform(rng_, 1s, 3s); at < trouble_phase - 1s; at += uniform(rng_, 6s, 15s))
       if (rng_.bernoulli(0.5))
-        add_fault(fault_kind::crash, at, uniform(rng_, 1ms, 1s)).targets_leader = true;
+        add_fault(crash_fault{}, at, uniform(rng_, 1ms, 1s)).targets_leader = true;
       else if (rng_.bernoulli(0.3) && !has_hung_disk)
-        add_fault(fault_kind::transfer, at, 0s);
+        add_fault(transfer_fault{}, at, 0s);
   }
 
   void add_small_clients() {
@@ -86,13 +79,15 @@ class trouble_planner {
   replica_id healthy_node() {
     return {static_cast<std::uint16_t>((plan_.troubled.value + 1 + rng_.below(2)) % 3)};
   }
-  fault& add_fault(fault_kind kind, duration at, duration length) {
+  node_fault& add_fault(const node_fault_kind& kind, duration at, duration length) {
     return plan_.faults.emplace_back(
-        fault{.kind = kind, .at = at, .length = length, .targets = {plan_.troubled}, .others = {}});
+        node_fault{.at = at, .length = length, .targets = {plan_.troubled}, .kind = kind});
   }
-  fault& add_lasting(fault_kind kind) { return add_fault(kind, began_at_, trouble_phase - began_at_); }
+  node_fault& add_lasting(const node_fault_kind& kind) {
+    return add_fault(kind, began_at_, trouble_phase - began_at_);
+  }
   void add_request(duration at, replica_id to, command cmd) {
-    plan_.requests.push_back({0, at, first_client, to, std::move(cmd), {}, {}});
+    plan_.requests.push_back({0, at, first_client, to, std::move(cmd), {}});
   }
   void add_burst(replica_id to, const command& cmd) {
     const auto at = began_at_ + uniform(rng_, 0s, 1s);
@@ -101,19 +96,12 @@ class trouble_planner {
   }
 
   random_source& rng_;
-  schedule& plan_;
+  node_schedule& plan_;
   duration began_at_ = uniform(rng_, 3s, 5s);
 };
 
-template <class Item>
-void sort_and_number_items(std::vector<Item>& items) {
-  std::ranges::stable_sort(items, {}, &Item::at);
-  for (std::size_t i = 0; i < items.size(); ++i)
-    items[i].number = i;
-}
-
-std::optional<std::string> find_slow_request(const node_cluster& cluster, const schedule& plan) {
-  const bool has_slow_link = std::ranges::count(plan.faults, fault_kind::throttle, &fault::kind) > 0;
+std::optional<std::string> find_slow_request(const node_cluster& cluster, const node_schedule& plan) {
+  const bool has_slow_link = std::ranges::any_of(plan.faults, &node_fault::is<throttle_fault>);
   const auto limit = has_slow_link ? max_wait_behind_slow_link : max_wait;
   for (const auto& request : cluster.requests())
     if (request.last_target != plan.troubled && request.problem != node_cluster::node_has_crashed &&
@@ -126,7 +114,7 @@ std::optional<std::string> find_slow_request(const node_cluster& cluster, const 
 
 } // namespace
 
-void use_plain_cluster(schedule& plan, random_source& rng, std::size_t nodes) {
+void use_plain_cluster(node_schedule& plan, random_source& rng, std::size_t nodes) {
   auto& setup = plan.setup;
   setup.replicas = nodes;
   setup.raft.max_uncommitted_entries = actors::node_raft_options().max_uncommitted_entries;
@@ -134,16 +122,11 @@ void use_plain_cluster(schedule& plan, random_source& rng, std::size_t nodes) {
   setup.clock_rates.clear();
   setup.clock_offsets.resize(std::min(setup.clock_offsets.size(), setup.replicas));
   setup.storage_latency = uniform(rng, 0ms, 2ms);
-  plan.request_timeout = setup.timeout = cluster_options{}.timeout;
+  setup.timeout = cluster_options{}.timeout;
   setup.max_call_time = cluster_options{}.max_call_time;
   plan.troubled = no_replica;
   plan.faults.clear();
   plan.requests.clear();
-}
-
-void sort_and_number(schedule& plan) {
-  sort_and_number_items(plan.faults);
-  sort_and_number_items(plan.requests);
 }
 
 std::optional<std::string> find_wrong_time(const node_cluster& cluster) {
@@ -160,7 +143,7 @@ std::optional<std::string> find_wrong_time(const node_cluster& cluster) {
   return std::nullopt;
 }
 
-void sometimes_trouble_one_member(schedule& plan) {
+void sometimes_trouble_one_member(node_schedule& plan) {
   random_source rng(plan.seed, trouble_rng_stream);
   if (!rng.bernoulli(0.25))
     return;
@@ -169,10 +152,11 @@ void sometimes_trouble_one_member(schedule& plan) {
   planner.add_trouble();
   planner.add_leader_changes();
   planner.add_small_clients();
-  sort_and_number(plan);
+  sort_and_number(plan.faults);
+  sort_and_number(plan.requests);
 }
 
-std::vector<std::string> check_progress(const node_cluster& cluster, const schedule& plan) {
+std::vector<std::string> check_progress(const node_cluster& cluster, const node_schedule& plan) {
   std::vector<std::string> violations;
   for (auto violation : {find_slow_request(cluster, plan), find_wrong_time(cluster)})
     if (violation)

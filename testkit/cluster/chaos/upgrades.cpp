@@ -1,6 +1,6 @@
 #include "testkit/cluster/chaos/upgrades.hpp"
 
-#include "testkit/cluster/chaos/random_values.hpp"
+#include "testkit/cluster/chaos/node_chaos.hpp"
 
 #include <algorithm>
 
@@ -13,36 +13,28 @@ constexpr std::uint64_t upgrade_rng_stream = 276;
 } // namespace
 
 /// The upgrade ends early enough for the new version to get requests.
-void add_upgrades(schedule& plan) {
-  using namespace std::chrono_literals;
+void add_upgrades(node_schedule& plan) {
   random_source rng(plan.seed, upgrade_rng_stream);
-  const auto add = [&](duration at, std::size_t node, bool is_downgrade) {
-    fault spec;
-    spec.kind = fault_kind::upgrade;
-    spec.at = std::min(at, plan.fault_phase);
-    spec.targets = {{static_cast<std::uint16_t>(node)}};
-    spec.is_downgrade = is_downgrade;
-    spec.is_clean = rng.bernoulli(0.6);
-    spec.is_of_node = true;
-    plan.faults.push_back(std::move(spec));
+  const auto add = [&](duration at, std::size_t node, std::size_t program) {
+    plan.faults.push_back({.at = std::min(at, plan.fault_phase),
+                           .targets = {replica_id{static_cast<std::uint16_t>(node)}},
+                           .kind = node_upgrade_fault{program, rng.bernoulli(0.6)}});
   };
   const auto begin = uniform(rng, 0s, plan.fault_phase / 3);
   const auto length = one_of<duration>(rng, {0s, 100ms, plan.fault_phase / 3, plan.fault_phase / 3});
   for (std::size_t node = 0; node < plan.setup.replicas; ++node)
-    add(begin + uniform(rng, 0s, length), node, false);
+    add(begin + uniform(rng, 0s, length), node, new_program);
   for (auto count = rng.below(4); count > 0; --count) {
     const auto node = rng.below(plan.setup.replicas);
     const auto at = begin + (rng.bernoulli(0.5) ? uniform(rng, 0s, length) : length + uniform(rng, 0s, 2s));
-    add(at, node, true);
+    add(at, node, old_program);
     if (rng.bernoulli(0.8))
-      add(at + uniform(rng, 0s, 2s), node, false);
+      add(at + uniform(rng, 0s, 2s), node, new_program);
   }
-  std::ranges::stable_sort(plan.faults, {}, &fault::at);
-  for (std::size_t number = 0; auto& spec : plan.faults)
-    spec.number = number++;
+  sort_and_number(plan.faults);
 }
 
-upgrade_operator::upgrade_operator(node_cluster& cluster, const schedule& plan)
+upgrade_operator::upgrade_operator(node_cluster& cluster, const node_schedule& plan)
     : cluster_(cluster), version_(plan.setup.version) {
   constexpr duration reaction_time = std::chrono::milliseconds(50);
   cluster_.on_refusal([this, reaction_time](replica_id id) {
@@ -53,17 +45,6 @@ upgrade_operator::upgrade_operator(node_cluster& cluster, const schedule& plan)
       cluster_.start(id);
     });
   });
-}
-
-/// A node that is down gets the program at its next start.
-void upgrade_operator::inject(const fault& spec, const std::vector<replica_id>& targets) {
-  for (const auto id : targets) {
-    const bool was_alive = cluster_.is_alive(id);
-    spec.is_clean&& was_alive && !cluster_.paused(id) ? cluster_.shut_down(id) : cluster_.crash(id);
-    cluster_.install(id, spec.is_downgrade ? old_program : new_program);
-    if (was_alive)
-      cluster_.start(id);
-  }
 }
 
 std::optional<std::string> upgrade_operator::await_version() {
