@@ -43,12 +43,50 @@ auto naming_errors(std::string_view activity, const command& cmd, Call call) {
   }
 }
 
+/// Behaves like the instance that it owns, and checks the invariant in each of its states.
+class audited_machine final : public state_machine {
+ public:
+  audited_machine(std::unique_ptr<state_machine> inner, const state_check& invariant)
+      : inner_(std::move(inner)), invariant_(invariant) {
+    if (const auto error = audit())
+      throw contract_violation("custom invariant: in the initial state: " + *error);
+  }
+
+  bool is_read(const command& cmd) const override { return inner_->is_read(cmd); }
+  std::string read(const command& cmd, wall_time now) override {
+    auto reply = inner_->read(cmd, now);
+    if (const auto error = audit())
+      throw contract_violation(
+          fmt::format("custom invariant: after the read {}: {}", typed::describe_command(cmd), *error));
+    return reply;
+  }
+  std::string apply(const command& cmd, const apply_context& ctx) override {
+    auto reply = inner_->apply(cmd, ctx);
+    if (const auto error = audit())
+      throw contract_violation(fmt::format("custom invariant: after {} ({} of {}, entry {}): {}",
+                                           typed::describe_command(cmd), ctx.request.mid, ctx.request.client,
+                                           ctx.index.value, *error));
+    return reply;
+  }
+  std::unique_ptr<snapshot_writer> take_snapshot() override { return inner_->take_snapshot(); }
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override {
+    return inner_->make_snapshot_reader();
+  }
+  void load_snapshot(raft::snapshot_reader& parsed) override { inner_->load_snapshot(parsed); }
+
+ private:
+  std::optional<std::string> audit() const { return invariant_ ? invariant_(*inner_) : std::nullopt; }
+
+  std::unique_ptr<state_machine> inner_;
+  const state_check& invariant_;
+};
+
 /// Behaves like the original instance, and compares the two others with it.
 class compared_machines final : public state_machine {
  public:
-  explicit compared_machines(const std::function<std::unique_ptr<state_machine>()>& make_state)
-      : make_state_(make_state), original_(make_state()), twin_(make_state()), restored_(make_state()),
-        snapshot_(serialize(*original_)) {}
+  compared_machines(const state_machine_factory& make_state, const state_check& invariant)
+      : make_state_(make_state), original_(std::make_unique<audited_machine>(make_state(), invariant)),
+        twin_(make_state()), restored_(make_state()), snapshot_(serialize(*original_)) {}
 
   bool is_read(const command& cmd) const override {
     return naming_errors("is_read of", cmd, [&] { return original_->is_read(cmd); });
@@ -160,10 +198,10 @@ class compared_machines final : public state_machine {
 
 } // namespace
 
-std::optional<violation> check_machine(const recorded_run& run) {
-  compared_machines machines(run.make_state);
+std::optional<violation> check_machine(const recorded_run& run, const state_check& invariant) {
   request_id current;
   try {
+    compared_machines machines(run.make_state, invariant);
     // Wrong replies are the business of the caller's own replay.
     check(run.observations, run.log, machines, &current, run.versions);
     machines.finish();
@@ -171,6 +209,18 @@ std::optional<violation> check_machine(const recorded_run& run) {
     return violation{error.what(), current};
   }
   return std::nullopt;
+}
+
+std::optional<violation> check_invariant(const recorded_run& run, const state_check& invariant,
+                                         request_id& current) try {
+  current = {};
+  if (invariant) {
+    audited_machine machine(run.make_state(), invariant);
+    check(run.observations, run.log, machine, &current, run.versions);
+  }
+  return std::nullopt;
+} catch (const contract_violation& error) {
+  return violation{error.what(), current};
 }
 
 std::optional<violation> find_irreproducible_read(const recorded_run& run) {

@@ -8,7 +8,7 @@
 
 namespace troupe::testkit {
 
-/// Checks a state that `make_state` has created, initially and after each committed write. Returns what is
+/// Checks a state that `make_state` has created, initially and after each write and read. Returns what is
 /// wrong with it, or nullopt. It must not change the state.
 using state_invariant = std::function<std::optional<std::string>(state_machine&)>;
 

@@ -266,39 +266,21 @@ std::vector<std::string> networked_cluster::check_replay(const replay::recorded_
   for (auto& violation : mismatches)
     result.push_back(trace_with_cause(std::move(violation.text), violation.request));
   current = {};
-  if (auto violation = invariant_ ? find_broken_invariant(run, current) : std::nullopt)
-    result.push_back(trace_with_cause(std::move(*violation), current));
-  current = {};
   if (result.empty() && run.has_final_state)
     if (auto violation = compare_with_replay(*replayed))
       result.push_back(std::move(*violation));
   return result;
 }
 
-/// Replays the log, which has every state that a replica has had.
-std::optional<std::string> networked_cluster::find_broken_invariant(const replay::recorded_run& run,
-                                                                    request_id& current) const {
+state_invariant networked_cluster::invariant_for(const replay::recorded_run& run) const {
+  if (!invariant_)
+    return nullptr;
   const auto machine = run.make_state();
   const auto* const typed = initial_state_->as_typed();
   if (class_of(*machine) != class_of(*initial_state_) ||
       (typed && !typed::basic_machine::running(*machine, typed->described())))
-    return std::nullopt;
-  if (const auto error = invariant_(*machine))
-    return "custom invariant: in the initial state: " + *error;
-  std::set<request_id> applied;
-  for (const auto& entry : run.log) {
-    const auto request = decode_request(*entry);
-    if (!request || !applied.insert(request->id).second)
-      continue;
-    current = request->id;
-    const actors::running_command running(request->command);
-    machine->apply(request->command, run.versions.context_of(*entry, request->id));
-    if (const auto error = invariant_(*machine))
-      return fmt::format("custom invariant: after {} ({} of {}, entry {}): {}",
-                         typed::describe_command(request->command), request->id.mid, request->id.client,
-                         entry->index.value, *error);
-  }
-  return std::nullopt;
+    return nullptr;
+  return std::ref(invariant_);
 }
 
 /// The replicas apply an entry at almost the same real time, and so do the instances of `check_machine`. Only

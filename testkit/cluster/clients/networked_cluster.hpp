@@ -113,6 +113,8 @@ class networked_cluster : public replica_cluster {
   /// False if a part of the log is known only as a snapshot.
   static bool is_replayable(const std::vector<raft::entry_ptr>& log);
   std::vector<replay::observation> observations() const;
+  /// The option `invariant`, or an empty function if that is for another class than the run's.
+  state_invariant invariant_for(const replay::recorded_run& run) const;
   /// Returns the violations so far, and those that a replay of the log shows.
   std::vector<std::string> check_replay(const replay::recorded_run& run, request_id& current);
   /// Returns the violations so far, with their cause in front.
@@ -127,8 +129,6 @@ class networked_cluster : public replica_cluster {
 
  private:
   std::vector<std::string> find_violations_or_exception();
-  std::optional<std::string> find_broken_invariant(const replay::recorded_run& run,
-                                                   request_id& current) const;
   std::string trace_with_cause(std::string violation, const request_id& request);
   std::optional<std::string> compare_with_replay(state_machine& replayed);
 

@@ -60,7 +60,7 @@ std::vector<std::string> node_cluster::find_violations(request_id& current) {
   const auto runs = runs_of_programs(executed);
   // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
   for (const auto& [program, run] : runs)
-    if (auto violation = replay::check_machine(run))
+    if (auto violation = replay::check_machine(run, invariant_for(run)))
       return violations_after(runs.size() == 1 ? std::move(violation->text)
                                                : fmt::format("{} (in a program of version {})",
                                                              violation->text, programs_[program].version),

@@ -3,6 +3,7 @@
 #include "protocol/quote.hpp"
 #include "protocol/request_entry.hpp"
 #include "protocol/utf8.hpp"
+#include "testkit/check/replay/machine_checker.hpp"
 
 #include <fmt/format.h>
 
@@ -221,7 +222,10 @@ std::vector<std::string> course_cluster::find_violations(request_id& current) {
     return violations();
   if (auto violation = find_late_retry(current)) // the replay would blame the replies that follow from it
     return violations_after(std::move(*violation), current);
-  return check_replay({observations(), committed(), settings().make_state}, current);
+  const replay::recorded_run run{observations(), committed(), settings().make_state};
+  if (auto violation = replay::check_invariant(run, invariant_for(run), current))
+    return violations_after(std::move(violation->text), violation->request);
+  return check_replay(run, current);
 }
 
 /// Finds a write that has entered the log again after the replicas had evicted its reply.
