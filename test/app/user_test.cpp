@@ -2,8 +2,13 @@
 
 #include "test/app/sim_support.hpp"
 #include "test/support/replica_processes.hpp"
+#include "test/support/sanitizers.hpp"
+#include "test/support/skip.hpp"
 
 #include <doctest/doctest.h>
+
+#include <csignal>
+#include <map>
 
 namespace troupe::test::user_test {
 
@@ -61,6 +66,46 @@ TEST_CASE_FIXTURE(user_directory,
   run("user_tests -tc=crashes", 134, {crash, "seed 7", "-tc=crashes", "test case CRASHED"});
   run("TROUPE_TRACE_DIR=t user_tests -tc='chaos crashes'", 134, {crash, ".seed = 7"});
   run("troupe-check trace t/*", 1, {crash});
+}
+
+TEST_CASE_FIXTURE(user_directory,
+                  "user: a signal that ends a hanging test leaves the seed, the command and the trace") {
+  if (has_thread_sanitizer)
+    return skip_test("ThreadSanitizer defers signal handlers");
+  const auto stopped_by = [](int number) {
+    return "env --default-signal STOP_SIGNAL=" + std::to_string(number);
+  };
+  const auto report = [](const std::string& name) {
+    return "the state machine has been interrupted by SIG" + name + " at the command HANG now";
+  };
+  for (const auto& [number, name] : std::map<int, std::string>{{SIGTERM, "TERM"},
+                                                               {SIGINT, "INT"},
+                                                               {SIGHUP, "HUP"},
+                                                               {SIGQUIT, "QUIT"},
+                                                               {SIGALRM, "ALRM"},
+                                                               {SIGXCPU, "XCPU"}})
+    for (const std::string test : {"hangs", "another thread hangs"}) {
+      run("rm -rf t; " + stopped_by(number) + " TROUPE_TRACE_DIR=t user_tests -tc='" + test + "'",
+          128 + number, {report(name), "seed 7"});
+      run("troupe-check trace t/*", 1, {report(name)});
+    }
+  run(stopped_by(SIGTERM) + " user_tests -tc='chaos hangs'", 128 + SIGTERM,
+      {report("TERM"), ".seed = 7", "test case CRASHED"});
+  run(stopped_by(SIGTERM) + " user_tests -tc='board hangs'", 128 + SIGTERM,
+      {"at the command post\n", R"({data: "now", term: 1, type: "hang"})"});
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: a hanging test prints its seed before SIGKILL can end it") {
+  process test({(std::filesystem::path(TROUPE_SIM).parent_path() / "user_tests").string(), "-tc=chaos hangs"},
+               path());
+  CHECK(
+      eventually([&] { return contains(test.err(), "still running after 10 s\n  replay with .seed = 7"); }));
+}
+
+TEST_CASE_FIXTURE(user_directory, "user: the signal handlers of a test keep working, and stay") {
+  const auto output = run("env --default-signal user_tests -tc='own handlers'", 0, {"1 passed"});
+  for (const char* const name : {"SIGHUP", "SIGINT", "SIGQUIT"})
+    CHECK_MESSAGE(!contains(output, name), output);
 }
 
 TEST_CASE_FIXTURE(user_directory, "user: the tools show typed commands by name, and find them") {

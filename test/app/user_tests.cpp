@@ -5,12 +5,27 @@
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/cluster/api/typed_fixture.hpp"
 
+#include <unistd.h>
+
+#include <csignal>
 #include <cstdlib>
+#include <thread>
 
 namespace {
 
 using namespace std::chrono_literals;
 using namespace troupe;
+
+/// Never returns, and has the process ended by the signal whose number is in `STOP_SIGNAL`, if that is set.
+[[noreturn]] void hang() {
+  if (const char* const number = std::getenv("STOP_SIGNAL"))
+    ::kill(::getpid(), std::stoi(number));
+  for (;;)
+    ::pause();
+}
+
+volatile std::sig_atomic_t handled_signals = 0;
+void count_signal(int) { handled_signals = handled_signals + 1; }
 
 /// Has the commands of the key-value store, with another meaning: GET counts the writes.
 struct counter : small_state_machine<counter> {
@@ -19,6 +34,8 @@ struct counter : small_state_machine<counter> {
   std::string apply(const command& cmd, const apply_context&) override {
     if (cmd[0] == "ABORT")
       std::abort();
+    if (cmd[0] == "HANG")
+      hang();
     return std::to_string(++(cmd[0] == "FORGET" ? unsaved : writes));
   }
   void save(std::string& out) const { write_number(out, writes); }
@@ -59,6 +76,8 @@ struct board {
   std::string apply(const post& cmd) {
     if (cmd.type == "abort")
       std::abort();
+    if (cmd.type == "hang")
+      hang();
     return cmd.data;
   }
 };
@@ -149,6 +168,42 @@ TEST_CASE("chaos crashes") {
                             return command{"ABORT", "now\x80"};
                           },
                       .seed = 7});
+}
+
+TEST_CASE_FIXTURE(counters, "hangs") { execute({"HANG", "now"}); }
+
+TEST_CASE_FIXTURE(testkit::typed_fixture<board>, "board hangs") {
+  REQUIRE(cluster.execute(post{"now", 1, "hang"}));
+}
+
+TEST_CASE("chaos hangs") {
+  const auto make_hang = [](random_source&) { return command{"HANG", "now"}; };
+  testkit::run_chaos({.make_state = make_counter, .make_command = make_hang, .seed = 7, .runs = 1});
+}
+
+TEST_CASE("another thread hangs") {
+  std::jthread([] {
+    testkit::test_cluster({.seed = 7, .make_state = make_counter}).execute({"HANG", "now"});
+  }).join();
+}
+
+TEST_CASE("own handlers") {
+  for (const int number : {SIGTERM, SIGHUP})
+    std::signal(number, count_signal);
+  std::signal(SIGINT, SIG_IGN);
+  {
+    testkit::test_cluster cluster({.make_state = make_counter});
+    for (const int number : {SIGQUIT, SIGFPE})
+      std::signal(number, count_signal);
+    for (const int number : {SIGTERM, SIGTERM, SIGHUP, SIGINT, SIGQUIT})
+      std::raise(number);
+    CHECK(handled_signals == 4);
+    CHECK(cluster.execute({"ADD"}) == "1");
+  }
+  for (const int number : {SIGTERM, SIGHUP, SIGQUIT, SIGFPE})
+    CHECK((std::signal(number, SIG_DFL) == count_signal));
+  CHECK((std::signal(SIGINT, SIG_DFL) == SIG_IGN));
+  CHECK((std::signal(SIGALRM, SIG_DFL) == SIG_DFL));
 }
 
 TEST_CASE("invariant") {

@@ -24,6 +24,7 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     node/node_cluster_programs.cpp
     node/simulated_node.cpp
     test_cluster.cpp
+    api/stop_signals.cpp
     api/test_registration.cpp
     simulation/trace_file.cpp
     typed_cluster.cpp

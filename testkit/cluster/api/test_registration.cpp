@@ -4,6 +4,7 @@
 #include "protocol/typed/bytes.hpp"
 #include "protocol/typed/print.hpp"
 #include "testkit/cluster/api/current_test.hpp"
+#include "testkit/cluster/api/stop_signals.hpp"
 #include "testkit/cluster/simulation/virtual_cluster.hpp"
 
 #include <fmt/format.h>
@@ -11,7 +12,9 @@
 
 #include <array>
 #include <csignal>
+#include <list>
 #include <mutex>
+#include <system_error>
 
 /// Null unless a sanitizer's runtime is linked.
 extern "C" [[gnu::weak]] void __sanitizer_set_death_callback(void (*)()); // NOLINT: a reserved name
@@ -23,8 +26,9 @@ namespace {
 constexpr std::array crash_signals{SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};
 
 struct cluster_registry {
-  std::recursive_mutex mutex;
-  std::vector<test_registration*> clusters;
+  std::recursive_timed_mutex mutex;
+  std::list<test_registration*>
+      clusters; ///< a signal may interrupt a change, which a vector would not survive
   std::size_t crash_reporters = 0;
   std::array<struct sigaction, crash_signals.size()> previous_actions{};
 };
@@ -42,12 +46,19 @@ void for_own_clusters(const Function& function) {
       function(*entry);
 }
 
+void write_error(std::initializer_list<std::string_view> parts) {
+  for (const auto part : parts)
+    std::ignore = ::write(STDERR_FILENO, part.data(), part.size());
+}
+
 /// Stays within the buffer's own storage, so that it allocates nothing. A typed command has only its name.
-void describe_crash(fmt::memory_buffer& text) {
+/// @param signal  the name of a stop signal; empty for a crash
+void describe_end(fmt::memory_buffer& text, std::string_view signal) {
   constexpr std::size_t max_bytes = fmt::inline_buffer_size - 10;
   const auto* const cmd = actors::running_command::current();
-  text.append(std::string_view(cmd ? "the state machine has crashed at the command"
-                                   : "the process has crashed outside any command"));
+  fmt::format_to(std::back_inserter(text), "the {} has {}{} {}", cmd ? "state machine" : "process",
+                 signal.empty() ? "crashed" : "been interrupted by ", signal,
+                 cmd ? "at the command" : "outside any command");
   for (std::size_t i = 0; cmd && i < cmd->size() && text.size() < max_bytes; ++i) {
     if (i == 1 && (*cmd)[i].starts_with(typed::document_mark))
       break;
@@ -62,43 +73,78 @@ void describe_crash(fmt::memory_buffer& text) {
   }
 }
 
-void report_test_crash() {
-  fmt::memory_buffer buffer;
-  describe_crash(buffer);
-  const std::string_view crash(buffer.data(), buffer.size());
-  for_own_clusters([&](test_registration& entry) {
-    if (!entry.crash_text.empty())
-      for (const auto part :
-           std::array<std::string_view, 5>{"troupe: ", crash, "\n  ", entry.crash_text, "\n"})
-        std::ignore = ::write(STDERR_FILENO, part.data(), part.size());
-  });
-  // Printing fields and writing the traces is not async-signal-safe. So it comes last, and an alarm ends a
-  // deadlock.
-  const auto earlier_alarm = ::alarm(10);
-  const auto* const cmd = actors::running_command::current();
-  const auto fields = cmd && cmd->size() > 1 ? typed::print((*cmd)[1]) : std::nullopt;
-  for_own_clusters([&](test_registration& entry) {
-    if (fields && !entry.crash_text.empty())
-      for (const auto part : std::array<std::string_view, 3>{"  the command's fields: ", *fields, "\n"})
-        std::ignore = ::write(STDERR_FILENO, part.data(), part.size());
-    if (auto* const recorder = entry.cluster.recorder()) {
-      recorder->write_unfinished();
-      recorder->record_violation("", std::string(crash) + fields.value_or(""), entry.cluster.now());
-      recorder->end(entry.cluster.now());
-    }
-  });
-  ::alarm(earlier_alarm);
+void print_summary(const test_registration& entry, std::string_view signal) {
+  fmt::memory_buffer text;
+  describe_end(text, signal);
+  if (!entry.crash_text.empty())
+    write_error({"troupe: ", {text.data(), text.size()}, "\n  ", entry.crash_text, "\n"});
 }
 
-void restore_signal_actions() {
-  for (std::size_t i = 0; i < crash_signals.size(); ++i)
-    ::sigaction(crash_signals.at(i), &registry().previous_actions.at(i), nullptr);
+/// Prints the fields of a typed command, and completes the trace. That is not async-signal-safe, so it comes
+/// last, and an alarm ends a deadlock.
+void write_details(test_registration& entry, std::string_view signal) {
+  struct sigaction earlier_action {};
+  const struct sigaction default_action {};
+  ::sigaction(SIGALRM, &default_action, &earlier_action);
+  sigset_t alarm_only;
+  sigemptyset(&alarm_only);
+  sigaddset(&alarm_only, SIGALRM);
+  ::pthread_sigmask(SIG_UNBLOCK, &alarm_only, nullptr); // until the handler returns
+  const auto earlier_alarm = ::alarm(10);
+  fmt::memory_buffer text;
+  describe_end(text, signal);
+  const auto* const cmd = actors::running_command::current();
+  const auto fields = cmd && cmd->size() > 1 ? typed::print((*cmd)[1]) : std::nullopt;
+  if (fields && !entry.crash_text.empty())
+    write_error({"  the command's fields: ", *fields, "\n"});
+  if (auto* const recorder = entry.cluster.recorder()) {
+    recorder->write_unfinished();
+    recorder->record_violation("", fmt::to_string(text) + fields.value_or(""), entry.cluster.now());
+    recorder->end(entry.cluster.now());
+  }
+  ::alarm(earlier_alarm);
+  ::sigaction(SIGALRM, &earlier_action, nullptr);
+}
+
+void report_test_crash() {
+  for_own_clusters([](test_registration& entry) { print_summary(entry, {}); });
+  for_own_clusters([](test_registration& entry) { write_details(entry, {}); });
+}
+
+/// Only a cluster's own thread knows its command. Outside a command, it may be in the middle of its trace.
+void report_test_stop(std::string_view signal, bool is_ending) {
+  const std::unique_lock lock(registry().mutex, std::chrono::seconds(1));
+  if (!lock)
+    return;
+  for (auto* const entry : registry().clusters) {
+    const auto report = [&] {
+      if (!is_ending)
+        print_summary(*entry, signal);
+      else if (actors::running_command::current())
+        write_details(*entry, signal);
+    };
+    if (!entry->crash_text.empty() && !run_on_thread(entry->kernel_thread, std::cref(report)) && !is_ending)
+      write_error({"troupe: the process has been interrupted by ", signal, "\n  ", entry->crash_text, "\n"});
+  }
+}
+
+void on_crash_signal(int number, siginfo_t* info, void*);
+
+/// @param is_crashing  otherwise a handler that the user has installed meanwhile stays
+void restore_signal_actions(bool is_crashing) {
+  for (std::size_t i = 0; i < crash_signals.size(); ++i) {
+    struct sigaction current {};
+    ::sigaction(crash_signals.at(i), nullptr, &current);
+    if (is_crashing || current.sa_sigaction == on_crash_signal)
+      ::sigaction(crash_signals.at(i), &registry().previous_actions.at(i), nullptr);
+  }
+  unwatch_stop_signals();
   if (__sanitizer_set_death_callback != nullptr)
     __sanitizer_set_death_callback(nullptr);
 }
 
 void on_crash_signal(int number, siginfo_t* info, void*) {
-  restore_signal_actions();
+  restore_signal_actions(true);
   report_test_crash();
   if (info->si_code <= 0) // a fault recurs on return, but a signal that was sent does not
     ::raise(number);
@@ -117,6 +163,20 @@ void provide_signal_stack() {
   ::sigaltstack(&stack, nullptr);
 }
 
+/// Starts a thread that takes no signal from the user's threads. Returns none if there are too many.
+std::thread start_without_signals(const std::function<void()>& body) {
+  sigset_t all, earlier;
+  sigfillset(&all);
+  ::pthread_sigmask(SIG_SETMASK, &all, &earlier);
+  std::thread started;
+  try {
+    started = std::thread(body);
+  } catch (const std::system_error&) { // NOLINT(bugprone-empty-catch): the test can do without it
+  }
+  ::pthread_sigmask(SIG_SETMASK, &earlier, nullptr);
+  return started;
+}
+
 } // namespace
 
 test_registration::test_registration(virtual_cluster& owner) : cluster(owner) {
@@ -125,18 +185,26 @@ test_registration::test_registration(virtual_cluster& owner) : cluster(owner) {
 }
 
 test_registration::~test_registration() {
+  has_ended_.release();
+  if (watchdog_.joinable())
+    watchdog_.join();
   const std::lock_guard lock(registry().mutex);
   std::erase(registry().clusters, this);
   if (!crash_text.empty() && --registry().crash_reporters == 0)
-    restore_signal_actions();
+    restore_signal_actions(false);
 }
 
 void test_registration::report_crashes(std::string run) {
   provide_signal_stack();
   const std::lock_guard lock(registry().mutex);
   crash_text = std::move(run);
+  watchdog_ = start_without_signals([this] {
+    if (!has_ended_.try_acquire_for(std::chrono::seconds(10)))
+      write_error({fmt::format("troupe: a cluster is still running after 10 s\n  {}\n", crash_text)});
+  });
   if (registry().crash_reporters++ > 0)
     return;
+  watch_stop_signals(report_test_stop);
   struct sigaction action {};
   action.sa_sigaction = on_crash_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <unistd.h>
+
+#include <semaphore>
 #include <string>
 #include <thread>
 
@@ -7,7 +10,7 @@ namespace troupe::testkit {
 
 class virtual_cluster;
 
-/// Lets the failures of a test find a cluster while it exists: failed checks, and crashes of the process.
+/// Lets the failures of a test find a cluster while it exists: failed checks, crashes and hangs.
 class test_registration {
  public:
   explicit test_registration(virtual_cluster& owner);
@@ -16,13 +19,19 @@ class test_registration {
   test_registration& operator=(const test_registration&) = delete;
 
   /// From now on, a fatal signal or a sanitizer's error on this thread prints the state machine's command and
-  /// `run` to standard error, and completes the trace. The signal then goes to its previous handler. Call it
-  /// at most once.
+  /// `run` to standard error, and completes the trace. The signal then goes to its previous handler. The
+  /// signals of stop_signals.hpp do the same on any thread. SIGKILL cannot, so `run` is also printed once the
+  /// cluster has existed for ten seconds. Call it at most once.
   void report_crashes(std::string run);
 
   virtual_cluster& cluster;
   const std::thread::id thread = std::this_thread::get_id();
   std::string crash_text; ///< formatted in advance, because the heap may be corrupt; empty: no report
+  const pid_t kernel_thread = ::gettid();
+
+ private:
+  std::binary_semaphore has_ended_{0};
+  std::thread watchdog_;
 };
 
 } // namespace troupe::testkit
