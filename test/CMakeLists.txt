@@ -42,7 +42,7 @@ troupe_test(test_testkit
 troupe_test_sources(test_testkit checkers testkit/check/*.cpp testkit/trace/*.cpp app/trace/*_test.cpp)
 troupe_test_sources(test_testkit cluster PRECOMPILE caf
   actors/trace/*.cpp ../app/replica/tracing.cpp app/trace/*.cpp testkit/cluster/*.cpp testkit/cluster/drills/*.cpp
-  fuzz/*_fuzz.cpp)
+  testkit/cluster/simulation/*.cpp fuzz/*_fuzz.cpp)
 # In one unit, the specializations must precede the checks of all files.
 set_target_properties(test_testkit_cluster PROPERTIES
   UNITY_BUILD_CODE_BEFORE_INCLUDE "#include \"testkit/cluster/api/doctest_typed_printing.hpp\"")

@@ -12,8 +12,8 @@ using namespace std::chrono_literals;
 clock_epoch workload_context::epoch() const {
   std::uint64_t starts = 0;
   for (const auto id : cluster.ids())
-    starts += cluster.incarnation(id);
-  return {cluster.election_count(), starts};
+    starts += cluster.internals().at(id).incarnation();
+  return {cluster.internals().election_count(), starts};
 }
 
 replica_id workload_context::pick_node(random_source& rng, const std::set<replica_id>& except) const {

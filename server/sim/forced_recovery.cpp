@@ -63,8 +63,8 @@ bool has_lost_its_term(const stored_log& log, const entry_list& committed) {
 /// The state after the committed entries up to `prefix`, and then after `tail`, in the form of a backup. It
 /// is computed without any node's snapshot.
 std::string expected_state(const server_cluster& cluster, std::size_t prefix, const entry_list& tail) {
-  entry_list entries(cluster.committed().begin(),
-                     cluster.committed().begin() + static_cast<std::ptrdiff_t>(prefix));
+  entry_list entries(cluster.internals().committed().begin(),
+                     cluster.internals().committed().begin() + static_cast<std::ptrdiff_t>(prefix));
   std::ranges::copy_if(tail, std::back_inserter(entries),
                        [=](const auto& entry) { return entry->index.value > prefix; });
   store::replicated_store store(cluster.initial_voters());
@@ -114,8 +114,10 @@ std::optional<restored_backup> back_up_all(const server_cluster& cluster, const 
   if (log.end().index == log_index{})
     return std::nullopt;
   recovery::replayed_state state(log, if_incomplete::salvage);
-  return back_up(state,
-                 expected_state(cluster, committed_prefix(log, cluster.committed()), log.state.entries), rng);
+  return back_up(
+      state,
+      expected_state(cluster, committed_prefix(log, cluster.internals().committed()), log.state.entries),
+      rng);
 }
 
 /// `troupe-admin recover --before` a random committed entry. Returns nullopt if the directory has none.
@@ -126,11 +128,11 @@ std::optional<restored_backup> back_up_before(const server_cluster& cluster, con
     return std::nullopt;
   const auto& range = rng.pick(history.spans());
   const log_index before{range.first.value + rng.below(range.last.value - range.first.value + 1)};
-  if (before.value < 2 || before.value > cluster.committed().size())
+  if (before.value < 2 || before.value > cluster.internals().committed().size())
     return std::nullopt;
   bool has_term = false; // the option --term
   history.read(before, before, [&](const raft::entry& entry) {
-    has_term = entry.term == cluster.committed()[before.value - 1]->term;
+    has_term = entry.term == cluster.internals().committed()[before.value - 1]->term;
   });
   if (!has_term)
     return std::nullopt;
@@ -184,7 +186,7 @@ task forced_recovery::watch_terms(instant end) {
   constexpr std::chrono::milliseconds poll_interval(50);
   for (term_number known; cluster_.now() < end;) {
     co_await delay(cluster_, poll_interval);
-    const auto& committed = cluster_.committed();
+    const auto& committed = cluster_.internals().committed();
     const auto term = committed.empty() || !committed.back() ? known : committed.back()->term;
     if (const auto previous = std::exchange(known, term); previous != term && previous != term_number{})
       inspect_directories();
@@ -193,15 +195,15 @@ task forced_recovery::watch_terms(instant end) {
 
 void forced_recovery::inspect_directories() {
   using namespace recovery_steps;
-  const auto& committed = cluster_.committed();
+  const auto& committed = cluster_.internals().committed();
   std::vector<virtual_disk> directories;
   for (const auto id : cluster_.ids())
-    directories.push_back(cluster_.copy_disk(id));
+    directories.push_back(cluster_.copy_disk(id)->copy());
   std::vector<std::pair<replica_id, stored_log>> logs;
   for (const auto id : cluster_.ids()) {
     auto& files = directories[id.value];
     const bool is_damaged = rng_.bernoulli(0.2);
-    const bool is_intact = !is_damaged && cluster_.running(id) && cluster_.is_alive(id);
+    const bool is_intact = !is_damaged && cluster_.running(id) && cluster_.internals().is_alive(id);
     if (is_damaged)
       flip_random_bit(files, rng_);
     auto log = try_read(files, is_intact ? if_incomplete::refuse : if_incomplete::salvage);

@@ -257,7 +257,7 @@ task run_read_write(conversation self) {
 
 /// Clients rarely observe such a position, because consecutive entries usually commit together.
 void check_transactions(workload_context& context) {
-  for (const auto& entry : context.cluster.committed()) {
+  for (const auto& entry : context.cluster.internals().committed()) {
     if (!entry)
       continue;
     for (const auto& write : cluster::decode_writes(*entry))
@@ -325,7 +325,7 @@ task probe_service(workload_context& context, std::set<replica_id> faulty, rando
       if (std::abs(time_error_s) <= slack_s && std::abs(ttl_error_s) <= slack_s)
         co_return;
       deadline = std::min(deadline, cluster.now() + max_correction_time);
-      if (cluster.now() >= deadline && cluster.has_quorum_without(faulty))
+      if (cluster.now() >= deadline && cluster.internals().has_quorum_without(faulty))
         co_return cluster.add_violation(fmt::format(
             "cluster time follows a majority of the clocks: TIME is off by {} s, and EXAT by {} s",
             time_error_s, ttl_error_s));
@@ -340,9 +340,9 @@ task check_active_expiry(workload_context& context) {
   client.send(select_reserved_database);
   client.send({"SET", "expiring", "1", "PX", "200"});
   const auto replies = co_await client.replies();
-  const auto before = cluster.committed().size();
+  const auto before = cluster.internals().committed().size();
   for (const auto deadline = cluster.now() + 5s;
-       replies.back() == ok_reply && cluster.committed().size() == before;) {
+       replies.back() == ok_reply && cluster.internals().committed().size() == before;) {
     if (cluster.now() >= deadline)
       co_return cluster.add_violation("keys expire without being accessed");
     co_await delay(cluster, 50ms);

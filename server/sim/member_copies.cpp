@@ -20,12 +20,12 @@ class staging_cluster {
       : original_(original), log_(std::move(log)), copies_(original, seed) {}
 
   void start_copy(replica_id node, std::optional<std::uint64_t> damage) {
-    if (!original_.running(node) || !original_.is_alive(node))
+    if (!original_.running(node) || !original_.internals().is_alive(node))
       return;
     log_(fmt::format("a {}copy of {} starts", damage ? "damaged " : "", to_string(node)));
     copies_.copy_node(original_, node);
     if (damage)
-      copies_.try_flip_bit(node, *damage);
+      copies_.internals().at(node).try_flip_bit(*damage);
     copies_.start(node);
   }
   /// From now on, what a copy sends to a member also reaches the original of that member.
@@ -38,11 +38,13 @@ class staging_cluster {
     check_original();
     copies_.run_for(length);
     for (const auto& frame : std::exchange(frames_, {}))
-      if (copies_.is_alive(frame.from) && original_.running(frame.to) && original_.is_alive(frame.to))
+      if (copies_.internals().is_alive(frame.from) && original_.running(frame.to) &&
+          original_.internals().is_alive(frame.to))
         deliver(frame);
   }
   bool has_copies() const {
-    return std::ranges::any_of(copies_.ids(), [this](replica_id node) { return copies_.is_alive(node); });
+    return std::ranges::any_of(copies_.ids(),
+                               [this](replica_id node) { return copies_.internals().is_alive(node); });
   }
 
  private:
@@ -62,7 +64,7 @@ class staging_cluster {
     const auto& links = original_.peers().links;
     auto& receiver = *links.at(frame.to);
     const auto member = copies_.member_of(frame.from);
-    if (!original_.is_alive(frame.from) || original_.member_of(frame.from) != member)
+    if (!original_.internals().is_alive(frame.from) || original_.member_of(frame.from) != member)
       return stop_copy(frame.from, "its original is down, so it could not be told from a move");
     const auto incumbent = links.at(frame.from)->process();
     const bool answers = !original_.paused(frame.from) && !original_.network().is_cut(frame.from, frame.to) &&

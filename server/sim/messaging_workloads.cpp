@@ -186,14 +186,14 @@ task run_publish(conversation self) {
 
 task run_subscribe(conversation self) {
   auto& cluster = self.context.cluster;
-  const auto incarnation = cluster.incarnation(self.node);
+  const auto incarnation = cluster.internals().at(self.node).incarnation();
   redis_client client(cluster, self.node);
   const bool is_by_name = self.rng.bernoulli(0.7);
   client.send(is_by_name ? command{"SUBSCRIBE", channel} : command{"PSUBSCRIBE", "ne?s"});
   const auto confirmation = co_await client.replies();
   // The node can restart while the confirmation is in transit; its applied index then says nothing.
   if (!has_data(confirmation.back()) || !cluster.running(self.node) ||
-      cluster.incarnation(self.node) != incarnation)
+      cluster.internals().at(self.node).incarnation() != incarnation)
     co_return;
   const auto& state = cluster.state(self.node);
   const auto since = state.loading() ? state.loading()->snapshot->last_index : state.applied();

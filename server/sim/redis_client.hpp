@@ -45,15 +45,15 @@ class task {
 /// `co_await delay(cluster, 10ms)` resumes after that much virtual time.
 class delay {
  public:
-  delay(virtual_cluster& cluster, duration length) : cluster_(cluster), length_(length) {}
+  delay(const cluster_controls& cluster, duration length) : sim_(cluster.internals()), length_(length) {}
   bool await_ready() const { return false; }
   void await_suspend(std::coroutine_handle<> waiter) const {
-    cluster_.schedule_at(cluster_.now() + length_, [waiter] { waiter.resume(); });
+    sim_.schedule_at(sim_.now() + length_, [waiter] { waiter.resume(); });
   }
   void await_resume() const {}
 
  private:
-  virtual_cluster& cluster_;
+  simulation& sim_;
   duration length_;
 };
 

@@ -122,7 +122,7 @@ task run_revocation(conversation self) {
       sessions.pop_back();
   }
   for (int polls = 0; polls < 20; ++polls) {
-    const log_index committed{cluster.committed().size()};
+    const log_index committed{cluster.internals().committed().size()};
     co_await delay(cluster, std::chrono::milliseconds(150));
     if (has_node_behind(cluster, committed))
       break;
@@ -130,7 +130,7 @@ task run_revocation(conversation self) {
   const std::vector<command> revocations{
       command{"ACL", "SETUSER", name, "resetpass", ">other"}, command{"ACL", "SETUSER", name, "off"},
       command{"ACL", "SETUSER", name, "-@all"}, command{"ACL", "DELUSER", name}};
-  redis_client admin(cluster, cluster.established_leader().value_or(self.node));
+  redis_client admin(cluster, cluster.internals().established_leader().value_or(self.node));
   const auto choice = self.rng.below(revocations.size());
   if (choice < 2) // as in Redis, a login outlives its password
     sessions.clear();

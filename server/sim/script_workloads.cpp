@@ -141,7 +141,8 @@ task await_end_of_scripts(workload_context& context) {
     co_return;
   for (auto quiet_since = servers.now(); servers.now() < quiet_since + quiet_time;) {
     co_await delay(servers, 20ms);
-    if (std::ranges::any_of(servers.ids(), [&](replica_id id) { return servers.is_router_busy(id); }))
+    if (std::ranges::any_of(servers.ids(),
+                            [&](replica_id id) { return servers.internals().at(id).is_router_busy(); }))
       quiet_since = servers.now();
   }
 }

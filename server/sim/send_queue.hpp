@@ -1,7 +1,7 @@
 #pragma once
 // The sending end of a simulated connection between nodes, on a link that may have a bandwidth.
 
-#include "testkit/cluster/simulation/virtual_cluster.hpp"
+#include "testkit/cluster/simulation/simulation.hpp"
 
 #include <deque>
 #include <functional>
@@ -26,8 +26,7 @@ class send_queue {
 
   /// @param bandwidth     returns the current bytes per second; 0: unlimited
   /// @param is_suspended  returns whether the sender is stopped, so that its frame does not continue
-  send_queue(virtual_cluster& timers, std::function<std::uint64_t()> bandwidth,
-             std::function<bool()> is_suspended)
+  send_queue(simulation& timers, std::function<std::uint64_t()> bandwidth, std::function<bool()> is_suspended)
       : timers_(timers), bandwidth_(std::move(bandwidth)), is_suspended_(std::move(is_suspended)) {}
   send_queue(const send_queue&) = delete;
   send_queue& operator=(const send_queue&) = delete;
@@ -48,7 +47,7 @@ class send_queue {
   void end_piece_after(duration length, std::size_t bytes);
   void end_piece(std::size_t bytes);
 
-  virtual_cluster& timers_;
+  simulation& timers_;
   std::function<std::uint64_t()> bandwidth_;
   std::function<bool()> is_suspended_;
   std::deque<std::shared_ptr<const frame>> frames_;

@@ -5,7 +5,6 @@
 #include "server/disk/backup_manifest.hpp"
 #include "server/sim/server_process.hpp"
 #include "server/sim/wire.hpp"
-#include "testkit/cluster/checkers/agreement_checker.hpp"
 
 #include <fmt/format.h>
 
@@ -71,7 +70,7 @@ void check_settings(const server_settings& server, std::size_t nodes) {
 }
 
 /// Checks the options, and returns those of the machines.
-virtual_cluster_options machine_options(const server_cluster_options& options) {
+simulation_options machine_options(const server_cluster_options& options) {
   check_cluster_size(options.replicas);
   check_settings(options.server, options.replicas);
   check_quality(options.network, "option network");
@@ -94,10 +93,10 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
                             ? options.trace_file
                             : create_trace_in_directory(options.seed),
           .syncs_in_background = true,
-          .routers_take_time = options.server.scripts_take_time};
+          .network = {.can_hold = false, .rng_stream = stream_rng_stream}};
 }
 
-virtual_cluster_options without_raft_checks(virtual_cluster_options options) {
+simulation_options without_raft_checks(simulation_options options) {
   options.checks_raft = false;
   return options;
 }
@@ -111,13 +110,14 @@ server_cluster_options options_for_copies(const server_cluster& original, std::u
 
 } // namespace
 
-server_cluster::server_cluster(const server_cluster_options& options, const virtual_cluster_options& machines)
-    : virtual_cluster(machines), settings_(options.server),
-      streams_(*this, {options.seed, stream_rng_stream}, recorder()),
-      sockets_(*this, streams_, {options.seed, socket_rng_stream}, options.site), peers_{*this, streams_,
-                                                                                         options.site},
+server_cluster::server_cluster(const server_cluster_options& options, simulation_options machines)
+    : sim_(std::move(machines), *this), settings_(options.server),
+      sockets_(sim_, streams_, {options.seed, socket_rng_stream}, options.site), peers_{sim_, streams_,
+                                                                                        options.site},
       send_to_shard_(options.send_to_shard),
       session_prefix_(options.backup ? "restored-" : options.site.prefix()) {
+  if (settings_.scripts_take_time)
+    sim_.loop().allow_suspension();
   network().set_quality(options.network);
   network().set_client_quality(options.client_network);
 }
@@ -128,7 +128,7 @@ server_cluster::server_cluster(const server_cluster& original, std::uint64_t see
   machines_ = original.machines_;
   peers_.last_incarnation = seed; // far from those of the original, and of other copies
   for (const auto id : ids())
-    change_member(find(id), original.member_of(id));
+    sim_.at(id).change_member(original.member_of(id));
 }
 
 server_cluster::server_cluster(const server_cluster_options& options)
@@ -139,18 +139,18 @@ server_cluster::server_cluster(const server_cluster_options& options)
     const bool is_first = id == ids().front();
     machines_.back().has_list = !(is_first && settings_.origin == cluster_origin::growth);
     if (is_first && options.backup) {
-      find(id).member = options.backup->header.member;
-      restore_disk(id, options.backup->files.copy());
-      disk::mark_restored(*find(id).storage.disk);
+      sim_.at(id).member = options.backup->header.member;
+      sim_.at(id).restore_disk(options.backup->files.copy());
+      disk::mark_restored(*sim_.at(id).storage.disk);
       history_.begin_with(options.backup->header.index, options.backup->expected_state);
     } else if (is_first && settings_.origin == cluster_origin::restore) {
-      disk::write_metadata(*find(id).storage.disk, disk::backup_manifest{.is_complete = true});
-      disk::mark_restored(*find(id).storage.disk);
+      disk::write_metadata(*sim_.at(id).storage.disk, disk::backup_manifest{.is_complete = true});
+      disk::mark_restored(*sim_.at(id).storage.disk);
     } else if (settings_.origin != cluster_origin::members) {
-      find(id).member = no_replica; // so that its id does not count as one that has lost data
-      server_cluster::wipe(id);
+      sim_.at(id).member = no_replica; // so that its id does not count as one that has lost data
+      wipe(id);
     } else if (options.site.shard) { // a shard needs the unique name that founding would have given it
-      disk::replace_file(*find(id).storage.disk, disk::identity_name,
+      disk::replace_file(*sim_.at(id).storage.disk, disk::identity_name,
                          disk::format_identity({id, initial_voters(), fmt::format("{:016x}", options.seed)}));
     }
   }
@@ -159,13 +159,13 @@ server_cluster::server_cluster(const server_cluster_options& options)
 
 // ---- nodes
 
-std::unique_ptr<node_process> server_cluster::make_process(virtual_node& node) {
+std::unique_ptr<simulated_process> server_cluster::make_process(machine& node) {
   return std::make_unique<server_process>(*this, node);
 }
 
 /// A removed node stops when it learns of its removal, or of a newer version that the others have adopted
 /// since.
-bool server_cluster::on_fatal(virtual_node& node, const std::string& reason) {
+bool server_cluster::on_fatal(machine& node, const std::string& reason) {
   const auto has_removed_node = [&](replica_id id) {
     return running(id) && state(id).cluster().was_removed(node.member);
   };
@@ -178,22 +178,22 @@ bool server_cluster::on_fatal(virtual_node& node, const std::string& reason) {
     return removal && removal->name == name_of(node.id);
   };
   if (!is_about_removal ||
-      !(std::ranges::any_of(ids(), has_removed_node) || std::ranges::any_of(committed(), removes_node)))
+      !(std::ranges::any_of(ids(), has_removed_node) || std::ranges::any_of(sim_.committed(), removes_node)))
     return false;
   return machines_[node.id.value].was_removed = true;
 }
 
-void server_cluster::on_serving(virtual_node& node, const disk::log_identity& identity) {
+void server_cluster::on_serving(machine& node, const disk::log_identity& identity) {
   if (identity.self != node.member) {
-    change_member(node, identity.self);
+    node.change_member(identity.self);
     if (const auto founders = founders_of(settings_, place(), ids().size());
         identity.self.value < founders.size())
       node.storage.durable.apply(cluster::founding_log(founders));
   }
-  if (!node.is_alive) // a power loss has kept the identity from reaching the disk
+  if (!node.is_alive()) // a power loss has kept the identity from reaching the disk
     return;
   auto& self = machine_of(node.id);
-  if (std::ranges::none_of(machines_, [](const machine& any) { return any.cluster_name.has_value(); }))
+  if (std::ranges::none_of(machines_, [](const installation& any) { return any.cluster_name.has_value(); }))
     volumes_.clear(); // an earlier founder has lost its disk before another one knew
   for (const auto& other : machines_)
     if (&other != &self && other.cluster_name && other.cluster_name != identity.cluster_name)
@@ -205,57 +205,57 @@ void server_cluster::on_serving(virtual_node& node, const disk::log_identity& id
                               to_string(identity.self)));
 }
 
-void server_cluster::wipe(replica_id id) {
-  stopped_node(id);
-  auto& wiped = machine_of(id);
+void server_cluster::wipe_disk(machine& node) {
+  auto& wiped = machine_of(node.id);
   wiped.cluster_name.reset();
   wiped.volume = ++volume_count_;
   wiped.was_removed = false;
   wiped.saved_users = nullptr;
-  change_member(find(id), no_replica);
-  virtual_cluster::wipe(id);
+  node.change_member(no_replica);
+  node.wipe();
 }
 
 void server_cluster::unmount(replica_id id) {
-  auto files = controlled_node(id).storage.disk->copy();
+  auto files = sim_.controlled(id).storage.disk->copy();
   check_usage(!unmounted_.contains(id), "the volume is already unmounted");
-  read_log(files, member_of(id));
+  read_stored_log(files, member_of(id));
   crash(id);
   auto& owner = machine_of(id);
-  unmounted_.emplace(id, unmounted_volume{copy_disk(id), member_of(id), owner.volume, owner.saved_users});
+  unmounted_.emplace(
+      id, unmounted_volume{sim_.at(id).storage.disk->copy(), member_of(id), owner.volume, owner.saved_users});
   auto cluster_name = owner.cluster_name; // the cluster still exists
   wipe(id);
   owner.cluster_name = std::move(cluster_name);
 }
 
 void server_cluster::remount(replica_id id) {
-  controlled_node(id);
+  sim_.controlled(id);
   check_usage(unmounted_.contains(id), "the volume was not unmounted");
   crash(id);
   auto& stored = unmounted_.at(id);
-  change_member(find(id), stored.member);
-  restore_disk(id, std::move(stored.files));
+  sim_.at(id).change_member(stored.member);
+  sim_.at(id).restore_disk(std::move(stored.files));
   machine_of(id).volume = stored.volume;
   machine_of(id).saved_users = stored.saved_users;
   unmounted_.erase(id);
 }
 
 void server_cluster::copy_node(const server_cluster& original, replica_id id) {
-  stopped_node(id);
-  auto files = original.find(id).storage.disk->copy();
-  read_log(files, original.member_of(id));
+  sim_.at(id).check_is_down();
+  auto files = original.sim_.at(id).storage.disk->copy();
+  read_stored_log(files, original.member_of(id));
   machine_of(id) = original.machine_of(id);
-  change_member(find(id), original.member_of(id));
-  restore_disk(id, std::move(files));
+  sim_.at(id).change_member(original.member_of(id));
+  sim_.at(id).restore_disk(std::move(files));
 }
 
 void server_cluster::grow() {
-  check_may_run();
+  sim_.loop().check_may_run();
   check_usage(!machines_.front().has_list,
               "only a cluster of cluster_origin::growth can grow, and only once");
   const auto first = ids().front();
   machines_.front().has_list = true;
-  if (!is_alive(first))
+  if (!sim_.is_alive(first))
     return;
   shut_down(first);
   start(first);
@@ -277,7 +277,7 @@ void server_cluster::set_version(replica_id id, std::uint32_t version) {
 }
 
 void server_cluster::reset_peer_connections(replica_id id) {
-  controlled_node(id);
+  sim_.controlled(id);
   for (const auto other : ids()) {
     reset_peer_connection(id, other);
     reset_peer_connection(other, id);
@@ -285,21 +285,21 @@ void server_cluster::reset_peer_connections(replica_id id) {
 }
 
 void server_cluster::reset_peer_connection(replica_id from, replica_id to) {
-  controlled_node(from);
-  find(to);
+  sim_.controlled(from);
+  sim_.at(to);
   if (const auto link = peers_.links.find(from); link != peers_.links.end() && peers_.links.contains(to))
     link->second->reset_connection(to);
 }
 
 void server_cluster::silence_peer_connection(replica_id from, replica_id to) {
-  controlled_node(from);
-  find(to);
+  sim_.controlled(from);
+  sim_.at(to);
   if (running(to) && running(from))
     peers_.links.at(from)->silence_connection(to);
 }
 
 void server_cluster::power_off(replica_id id) {
-  controlled_node(id);
+  sim_.controlled(id);
   if (const auto link = peers_.links.find(id); link != peers_.links.end())
     link->second->lose_power();
   crash(id);
@@ -309,26 +309,26 @@ void server_cluster::receive(replica_id node, const cluster::shard_contact& to, 
   const auto& receiver = machine_of(node);
   if (running(node) && (to.shard.empty() || to.shard == receiver.cluster_name) &&
       (to.node.empty() || to.node == receiver.name))
-    static_cast<server_process&>(*find(node).process).on_link_event(std::move(message));
+    sim_.at(node).process<server_process>()->on_link_event(std::move(message));
 }
 
 void server_cluster::receive(replica_id node, cluster::shard_unreachable failure) {
-  if (find(node).actors())
-    static_cast<server_process&>(*find(node).process).on_link_event(std::move(failure));
+  if (sim_.at(node).actors())
+    sim_.at(node).process<server_process>()->on_link_event(std::move(failure));
 }
 
 // ---- clients
 
 std::optional<std::string> server_cluster::execute(const command& request, replica_id node,
                                                    duration timeout) {
-  const auto deadline = deadline_after(timeout);
+  const auto deadline = sim_.loop().deadline_after(timeout);
   check_usage(!request.empty(), "a command must have a name");
   if (node == no_replica) {
     const auto found =
         std::ranges::find_if(ids(), [this](replica_id id) { return running(id) && !paused(id); });
     node = leader().value_or(found == ids().end() ? ids().front() : *found);
   }
-  const auto client = sockets_.connect(find(node).id);
+  const auto client = sockets_.connect(sim_.at(node).id);
   sockets_.send(client, wire::encode(request));
   std::string input;
   const auto has_reply = [&] {
@@ -341,12 +341,12 @@ std::optional<std::string> server_cluster::execute(const command& request, repli
 }
 
 bool server_cluster::put(const std::string& key, const std::string& value) {
-  check_may_run();
+  sim_.loop().check_may_run();
   return execute({"SET", key, value}) == "+OK\r\n";
 }
 
 std::optional<std::string> server_cluster::get(const std::string& key) {
-  check_may_run();
+  sim_.loop().check_may_run();
   const auto reply = execute({"GET", key});
   return reply && reply->starts_with('$') ? std::optional(std::string(wire::last_bulk(*reply)))
                                           : std::nullopt;
@@ -355,7 +355,11 @@ std::optional<std::string> server_cluster::get(const std::string& key) {
 // ---- inspection
 
 const router::state_machine& server_cluster::state(replica_id id) const {
-  return running_node(id).inspect<actors::server_router>(actors::actor_kind::router).core().state();
+  return sim_.at(id)
+      .running_actors()
+      .inspect<actors::server_router>(actors::actor_kind::router)
+      .core()
+      .state();
 }
 
 bool server_cluster::has_full_membership() const {
@@ -372,17 +376,17 @@ bool server_cluster::has_full_membership() const {
 }
 
 bool server_cluster::is_founding() const {
-  return settings_.origin == cluster_origin::founding && election_count() == 0;
+  return settings_.origin == cluster_origin::founding && sim_.election_count() == 0;
 }
 
-bool server_cluster::has_quorum_without(const std::set<replica_id>& faulty) const {
+bool server_cluster::serves_without(const std::set<replica_id>& faulty) const {
   const auto is_forming = [this](replica_id id) {
     return running(id) && state(id).configuration().voters.size() == 1;
   };
   const auto serves_clients = [&](replica_id id) {
     return running(id) && !faulty.contains(id) && !state(id).cluster().was_removed(member_of(id));
   };
-  return virtual_cluster::has_quorum_without(faulty) && std::ranges::any_of(ids(), serves_clients) &&
+  return std::ranges::any_of(ids(), serves_clients) &&
          (ids().size() == 1 || std::ranges::none_of(ids(), is_forming));
 }
 
@@ -396,7 +400,7 @@ bool server_cluster::may_have_skipped(replica_id id, log_index index) const {
 void server_cluster::check_restored_gate() {
   if (settings_.origin != cluster_origin::restore || listed_node_count(settings_, ids().size()) < 3)
     return;
-  for (const auto& entry : committed()) {
+  for (const auto& entry : sim_.committed()) {
     const auto* const configuration = entry ? std::get_if<raft::configuration>(&entry->payload) : nullptr;
     if (!entry || (configuration && configuration->voters.size() > 1))
       return;
@@ -408,27 +412,24 @@ void server_cluster::check_restored_gate() {
 }
 
 std::vector<std::string> server_cluster::verify() {
-  check_may_run();
+  sim_.loop().check_may_run();
   return replay().violations;
 }
 
 server_history::outcome server_cluster::replay() {
-  check_may_run();
+  sim_.loop().check_may_run();
   check_restored_gate();
-  std::vector<replica_state> logs;
   for (const auto id : ids())
-    if (running(id)) {
-      logs.push_back({core(id), std::nullopt});
-      static_cast<server_process&>(*find(id).process).sample_checksum();
-    }
-  check_agreement(logs, [this](std::string violation) { add_violation(std::move(violation)); });
-  const auto& log = committed();
+    if (running(id))
+      sim_.at(id).process<server_process>()->sample_checksum();
+  sim_.compare_replicas(false); // the history compares the states
+  const auto& log = sim_.committed();
   // An entry is null only if the check of the step that committed it has failed.
-  auto outcome = std::ranges::count(log, nullptr) == 0 ? history_.check(log, initial_members().voters)
+  auto outcome = std::ranges::count(log, nullptr) == 0 ? history_.check(log, initial_voters())
                                                        : server_history::outcome();
   outcome.violations.insert(outcome.violations.begin(), violations().begin(), violations().end());
-  trace_violations(outcome.violations);
-  flush_trace();
+  sim_.trace().violations(outcome.violations);
+  sim_.trace().flush();
   return outcome;
 }
 

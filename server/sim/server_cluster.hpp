@@ -1,5 +1,5 @@
 #pragma once
-// A virtual_cluster of servers, with a network and Redis clients.
+// The server, as the program of a simulation, with Redis clients.
 //
 //   troupe::testkit::server_cluster cluster({.replicas = 3, .seed = 7});
 //   cluster.put("colour", "blue");
@@ -19,6 +19,7 @@
 #include "server/sim/virtual_link.hpp"
 #include "server/sim/virtual_sockets.hpp"
 #include "server/store/acl/user_table.hpp"
+#include "testkit/cluster/cluster_controls.hpp"
 
 namespace troupe::router {
 class state_machine;
@@ -42,7 +43,7 @@ struct server_cluster_options {
   server_settings server{};
   link_quality network{};        ///< between nodes
   link_quality client_network{}; ///< between nodes and clients
-  /// The remaining fields are described in virtual_cluster_options.
+  /// The remaining fields are described in simulation_options.
   std::vector<std::int64_t> clock_rates{};
   std::vector<duration> clock_offsets{};
   duration storage_latency = std::chrono::milliseconds(1);
@@ -54,8 +55,8 @@ struct server_cluster_options {
   shard_link send_to_shard{};
 };
 
-/// "Throws" means `usage_error`, and the general rules of `test_cluster` apply.
-class server_cluster : public virtual_cluster {
+/// "Throws" means `usage_error`, and the general rules of `cluster_controls` apply.
+class server_cluster : public cluster_controls, simulated_program {
  public:
   using options_type = server_cluster_options;
 
@@ -64,10 +65,9 @@ class server_cluster : public virtual_cluster {
   /// Machines like those of `original`, for `copy_node`. None is started, and Raft's invariants are not
   /// checked.
   server_cluster(const server_cluster& original, std::uint64_t seed);
-  ~server_cluster() override { tear_down(); }
+  ~server_cluster() override { sim_.tear_down(); }
+  simulation& internals() const final { return sim_; }
 
-  /// Returns the links, to cut or degrade them.
-  network_links& network() { return streams_.links(); }
   /// Returns the ordered streams that run over the links.
   stream_network& streams() { return streams_; }
   /// Returns the connections between the nodes.
@@ -79,13 +79,8 @@ class server_cluster : public virtual_cluster {
   /// Tells a node that it has failed to connect to another shard, unless it does not serve.
   void receive(replica_id node, cluster::shard_unreachable failure);
 
-  // ---- nodes and faults (virtual_cluster has more)
+  // ---- nodes and faults (cluster_controls has more). After `wipe`, a node joins under its name.
 
-  /// Partitions these nodes from the rest until `heal`. Clients still reach every node. Throws if `inside`
-  /// has none or all of the nodes.
-  void isolate(const std::vector<replica_id>& inside) { streams_.links().isolate(inside, ids()); }
-  /// Restores all links that are cut.
-  void heal() { network().heal(); }
   /// Resets all connections that the node has with its peers.
   void reset_peer_connections(replica_id id);
   /// Resets only the connection on which `from` sends to `to`, if there is one.
@@ -94,9 +89,6 @@ class server_cluster : public virtual_cluster {
   void silence_peer_connection(replica_id from, replica_id to);
   /// Like `crash`, but the peers do not see the connections close.
   void power_off(replica_id id);
-  /// Empties the directory. At its next start, the node joins the cluster under its name. Throws unless the
-  /// node is down.
-  void wipe(replica_id id) override;
   /// Stops the node and gives it an empty directory, as if its volume were not mounted. Throws if the volume
   /// is already unmounted, or damaged.
   void unmount(replica_id id);
@@ -141,30 +133,31 @@ class server_cluster : public virtual_cluster {
 
   // ---- inspection, between steps
 
+  /// Returns the node's id in Raft; `no_replica` while its directory is empty.
+  replica_id member_of(replica_id id) const { return sim_.member_of(id); }
   /// Returns the node's state machine. Throws unless the node is running.
   const router::state_machine& state(replica_id id) const;
   /// Whether all nodes are running, and each knows all of them, and no others, as voters.
   bool has_full_membership() const;
   /// Whether empty nodes are to found the cluster, and it has not had a leader yet.
   bool is_founding() const;
-  /// Also false while a node knows only one voter of several nodes, and so may refuse writes, and if the
-  /// other nodes have all been removed, and so vote but serve no client.
-  bool has_quorum_without(const std::set<replica_id>& faulty) const override;
   /// Whether the node may have passed this index by installing a snapshot.
   bool may_have_skipped(replica_id id, log_index index) const;
   /// The last entry that the node's disk must have. Raft counts a received snapshot before that is synced.
-  log_index synced_index(replica_id id) const { return find(id).storage.durable.last_index(); }
+  log_index synced_index(replica_id id) const { return sim_.at(id).storage.durable.last_index(); }
   /// The option `server`.
   const server_settings& settings() const { return settings_; }
   /// The option `site`.
   const site& place() const { return peers_.place; }
   /// The voters before the first entry of the log.
-  const std::vector<replica_id>& initial_voters() const { return initial_members().voters; }
+  const std::vector<replica_id>& initial_voters() const { return sim_.options().members->voters; }
   /// The requests and responses that the routers have seen.
   const server_history& history() const { return history_; }
 
   // ---- verification
 
+  /// Records a violation that a client has found.
+  void add_violation(std::string violation) { sim_.add_violation(std::move(violation)); }
   /// Compares the logs with each other, and the replies and states with a replay of the committed log. The
   /// violations include all since the start. Throws std::runtime_error if the trace file could not be
   /// written.
@@ -175,7 +168,7 @@ class server_cluster : public virtual_cluster {
  private:
   friend class server_process;
   /// What outlasts a process, apart from the disk.
-  struct machine {
+  struct installation {
     std::string name;
     std::uint32_t version = 0;
     bool was_removed = false;
@@ -195,23 +188,30 @@ class server_cluster : public virtual_cluster {
     store::user_table_ptr saved_users;
   };
 
-  server_cluster(const server_cluster_options& options, const virtual_cluster_options& machines);
+  server_cluster(const server_cluster_options& options, simulation_options machines);
 
-  std::unique_ptr<node_process> make_process(virtual_node& node) override;
-  bool on_fatal(virtual_node& node, const std::string& reason) override;
+  std::unique_ptr<simulated_process> make_process(machine& node) override;
+  void wipe_disk(machine& node) override;
+  /// False while a node knows only one voter of several nodes, and so may refuse writes, and if the other
+  /// nodes have all been removed, and so vote but serve no client.
+  bool serves_without(const std::set<replica_id>& faulty) const override;
+  bool on_fatal(machine& node, const std::string& reason) override;
   /// Called before a node opens its log. Checks the invariants of server/docs/design/membership.md, and tells
   /// the checkers the id.
-  void on_serving(virtual_node& node, const disk::log_identity& identity);
+  void on_serving(machine& node, const disk::log_identity& identity);
   void check_restored_gate();
-  machine& machine_of(replica_id id, call_name call = {}) { return machines_[find(id, call).id.value]; }
-  const machine& machine_of(replica_id id, call_name call = {}) const {
-    return machines_[find(id, call).id.value];
+  installation& machine_of(replica_id id, call_name call = {}) {
+    return machines_[sim_.at(id, call).id.value];
+  }
+  const installation& machine_of(replica_id id, call_name call = {}) const {
+    return machines_[sim_.at(id, call).id.value];
   }
 
+  mutable simulation sim_;
   server_settings settings_;
-  instant started_at_ = now();
-  std::vector<machine> machines_;
-  stream_network streams_;
+  instant started_at_ = sim_.now();
+  std::vector<installation> machines_;
+  stream_network streams_{sim_};
   virtual_sockets sockets_;
   peer_connections peers_;
   shard_link send_to_shard_;

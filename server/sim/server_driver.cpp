@@ -116,7 +116,7 @@ class server_driver final : public cluster_driver {
       co_await delay(cluster_, poll_interval);
     while (!have_all_applied() || cluster_.streams().last_arrival() > cluster_.now() + poll_interval)
       co_await delay(cluster_, poll_interval);
-    const log_index committed{cluster_.committed().size()};
+    const log_index committed{cluster_.internals().committed().size()};
     const auto settled_at = cluster_.now() + settling_time;
     const std::function<task()> checks[] = {[this] {
                                               return probe_service(context_, {}, {seed_, driver_rng_stream});

@@ -18,7 +18,7 @@ constexpr duration repair_poll_interval = 100ms;
 struct directory_copy {
   replica_id node, member;
   cluster::stored_position position; ///< the copy has no later term or entry
-  virtual_disk files;
+  disk_copy files;
 };
 
 /// Even without witnesses, the leader notices that a follower has lost entries that it has acknowledged.
@@ -86,7 +86,7 @@ void server_nodes::upgrade_from(replica_id target) {
   if (node == nodes.end())
     return;
   cluster_.set_version(*node, cluster_.settings().upgraded_version);
-  if (!cluster_.is_alive(*node))
+  if (!cluster_.internals().is_alive(*node))
     return;
   cluster_.shut_down(*node);
   cluster_.start(*node);
@@ -128,10 +128,10 @@ void server_nodes::corrupt(const injected_fault& spec, std::uint64_t selector) {
   cluster_.clear_disk_faults(node);
   if (selector % 4 == 0) {
     cluster_.shut_down(node);
-    cluster_.try_zero_log_tail(node);
+    cluster_.internals().at(node).try_zero_log_tail();
   } else {
     cluster_.crash(node);
-    cluster_.try_flip_bit(node, selector / 4);
+    cluster_.internals().at(node).try_flip_bit(selector / 4);
   }
   cluster_.start(node);
   repair_ = await_membership();
@@ -185,7 +185,7 @@ task server_nodes::replace_several() {
 bool server_nodes::is_quiet() const {
   return quiet_since_ <= cluster_.now() - 1s && cluster_.streams().last_arrival() < cluster_.now() + 20ms &&
          !cluster_.peers().has_been_silent(cluster_.now() - 1s) && !is_repairing() && !needs_quiet_ &&
-         cluster_.established_leader() && cluster_.has_converged();
+         cluster_.internals().established_leader() && cluster_.has_converged();
 }
 
 task server_nodes::roll_back(const injected_fault& spec) {
@@ -208,7 +208,7 @@ task server_nodes::roll_back(const injected_fault& spec) {
   const bool needs_witnesses = spec.number % 2 == 0;
   const auto copy = std::ranges::find_if(copies, [&](const directory_copy& any) {
     return needs_witnesses ? cluster_.member_of(any.node) == any.member &&
-                                 cluster_.secure_witnesses(any.node, any.position)
+                                 cluster_.internals().secure_witnesses(any.node, any.position)
                            : leader_notices(cluster_, leader, any);
   });
   if (copy == copies.end())
@@ -218,7 +218,7 @@ task server_nodes::roll_back(const injected_fault& spec) {
   spec.note("rolls back " + to_string(node));
   needs_quiet_ = true;
   cluster_.crash(node);
-  cluster_.restore_disk(node, std::move(copy->files));
+  cluster_.restore_disk(node, copy->files);
   if (needs_witnesses) { // a new leader does not know what the node has acknowledged
     cluster_.crash(leader);
     cluster_.start(leader);
@@ -255,8 +255,8 @@ task server_nodes::unmount_majority(const injected_fault& spec) {
   for (const auto node : nodes)
     cluster_.start(node);
   // A new entry commits all earlier ones, so afterwards no request to join is pending.
-  const auto committed = cluster_.committed().size();
-  while (cluster_.committed().size() == committed || !cluster_.has_converged() ||
+  const auto committed = cluster_.internals().committed().size();
+  while (cluster_.internals().committed().size() == committed || !cluster_.has_converged() ||
          !cluster_.has_full_membership())
     co_await delay(cluster_, repair_poll_interval);
   needs_quiet_ = false;

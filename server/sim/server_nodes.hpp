@@ -18,10 +18,6 @@ class server_nodes final : public node_driver {
   server_nodes(workload_context& context, random_source rng, note_logger log);
 
   server_cluster& cluster() override { return cluster_; }
-  network_links& network() override { return cluster_.network(); }
-  void on_delivery_status(virtual_network::status_hook hook) override {
-    cluster_.streams().on_delivery_status(std::move(hook));
-  }
   std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override;
 
   void on_faults_changed(bool is_any_active) override {

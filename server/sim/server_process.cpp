@@ -18,9 +18,9 @@ constexpr std::uint64_t checksum_interval = 24;
 
 } // namespace
 
-server_process::server_process(server_cluster& cluster, virtual_node& node)
+server_process::server_process(server_cluster& cluster, machine& node)
     : cluster_(cluster), node_(node), machine_(cluster.machines_.at(node.id.value)),
-      session_(fmt::format("{}{}.{}", cluster.session_prefix_, node.id.value, node.incarnation)),
+      session_(fmt::format("{}{}.{}", cluster.session_prefix_, node.id.value, node.incarnation())),
       link_(cluster.peers_, node.id, machine_.name,
             {.on_event = std::bind_front(&server_process::on_link_event, this),
              .on_rejoin_response =
@@ -28,7 +28,7 @@ server_process::server_process(server_cluster& cluster, virtual_node& node)
                    drive([&] { lifecycle_->on_rejoin_response(response); });
                  },
              .on_send = [this](replica_id to,
-                               const peer_message& message) { cluster_.check_message(node_, to, message); },
+                               const peer_message& message) { node_.check_message(to, message); },
              .on_bootstrap_response = std::bind_front(&server_process::on_bootstrap_response, this),
              .on_member_seen =
                  [this](const cluster::listed_member& member) {
@@ -49,7 +49,7 @@ void server_process::serve() {
   serving_ = lifecycle_->node();
   cluster_.on_serving(node_, serving_->identity());
   auto setup = make_setup();
-  auto& loop = cluster_.scheduler();
+  auto& loop = sim_.loop().scheduler();
   try {
     server_.emplace(actors::server_loops{loop, loop, loop}, std::move(setup));
   } catch (...) {
@@ -64,11 +64,11 @@ actors::server_setup server_process::make_setup() {
   const auto on_socket_event = [this](resp::socket_event event) {
     server_->receive(std::vector<resp::socket_event>{std::move(event)});
   };
-  auto& log = cluster_.open_log(node_, identity.cluster_name);
+  auto& log = node_.open_log(identity.cluster_name);
   if (machine_.has_list && !serving_->is_new())
     witness_.emplace(
         disk(), identity.cluster_name, cluster::position_report{stable_hash(session_, 0)},
-        [](const auto& job) { job(); }, cluster_.make_host(node_).fatal);
+        [](const auto& job) { job(); }, node_.make_host().fatal);
   actors::server_setup setup{
       .self = {identity.self, machine_.name, {}},
       .initial_members = identity.cluster,
@@ -77,10 +77,10 @@ actors::server_setup server_process::make_setup() {
       .link = &link_,
       .disk = &log,
       .witness = witness_ ? &*witness_ : nullptr,
-      .host = actors::with_clock_lag(cluster_.make_host(node_), disk()),
+      .host = actors::with_clock_lag(node_.make_host(), disk()),
       .hooks = make_hooks(),
       .clients = {.name = machine_.name, .peer_port = site::peer_port, .is_durable = true},
-      .raft = cluster_.next_raft_options(),
+      .raft = sim_.next_raft_options(),
       .commit_window_bytes = settings.commit_window_bytes,
       .after_step = std::bind_front(&server_process::after_step, this)};
   setup.raft.max_chunk_bytes = std::min(setup.raft.max_chunk_bytes, settings.max_chunk_bytes);
@@ -121,9 +121,7 @@ actors::server_setup server_process::make_setup() {
   setup.router.gate = serving_->gate();
   setup.router.script_step_time = simulated_step_time;
   if (settings.scripts_take_time)
-    setup.hooks.run_other_actors = [this] {
-      return cluster_.keep_router_busy(node_, actors::script_yield_interval);
-    };
+    setup.hooks.run_other_actors = [this] { return node_.keep_router_busy(actors::script_yield_interval); };
   if (settings.max_script_time_ms > 0)
     setup.router.initial_settings.push_back(
         {"max-script-time-ms", std::to_string(settings.max_script_time_ms)});
@@ -146,23 +144,23 @@ actors::server_hooks server_process::make_hooks() {
   hooks.on_requests = [this](const resp::request_batch& batch) {
     ++router_inputs_;
     const auto max_staleness = cluster_.settings_.timeouts.election * 9 / 8; // the node's clock may be slow
-    if (node_.is_alive)
-      cluster_.history_.on_requests(session_, batch, cluster_.now(), max_staleness);
+    if (node_.is_alive())
+      cluster_.history_.on_requests(session_, batch, sim_.now(), max_staleness);
   };
   hooks.on_responses = [this](const resp::response_batch& batch) {
-    if (!node_.is_alive)
+    if (!node_.is_alive())
       return;
     if (auto violation = cluster_.history_.on_responses(session_, batch); !violation.empty())
-      cluster_.add_violation(std::move(violation));
+      sim_.add_violation(std::move(violation));
   };
-  if (node_.incarnation > 1 && !serving_->is_new())
+  if (node_.incarnation() > 1 && !serving_->is_new())
     hooks.load_users = [this] { return machine_.saved_users; };
   hooks.on_users_changed = [this](const resp::user_directory& users) {
-    if (node_.is_alive)
+    if (node_.is_alive())
       machine_.saved_users = users.replicated();
   };
   hooks.router.on_applying = [this](const raft::entry* entry, std::size_t, bool) {
-    if (entry == nullptr || !node_.is_alive)
+    if (entry == nullptr || !node_.is_alive())
       return;
     check_no_view_before_session(*entry);
     budget_.on_applying(entry->index);
@@ -175,22 +173,22 @@ actors::server_hooks server_process::make_hooks() {
                : duration(std::chrono::seconds(raft::encoded_bytes(entry.payload))) / rate;
   };
   hooks.router.on_violation = [this](const char* invariant, const char* detail) {
-    if (node_.is_alive)
-      cluster_.add_violation(fmt::format("{}: {}, on {}", invariant, detail, machine_.name));
+    if (node_.is_alive())
+      sim_.add_violation(fmt::format("{}: {}, on {}", invariant, detail, machine_.name));
   };
   add_lifecycle_hooks(hooks);
   return hooks;
 }
 
 void server_process::send_to_shard(cluster::to_shard envelope) {
-  if (node_.is_alive && machine_.has_list && cluster_.send_to_shard_)
+  if (node_.is_alive() && machine_.has_list && cluster_.send_to_shard_)
     cluster_.send_to_shard_(
         node_.id, {serving_->identity().cluster_name, machine_.name, cluster_.place().peer_address(node_.id)},
         std::move(envelope));
 }
 
 std::uint64_t server_process::data_bytes() const {
-  if (!server_ || !node_.is_alive || !cluster_.running(node_.id))
+  if (!server_ || !node_.is_alive() || !cluster_.running(node_.id))
     return 0;
   return state().loading() ? state().loading()->bytes : state().keyspace().used_bytes();
 }
@@ -200,7 +198,7 @@ std::uint64_t server_process::data_bytes() const {
 void server_process::on_link_event(cluster::link_event event) {
   if (!server_)
     return drive([&] { lifecycle_->on_event(event, link_); });
-  if (!node_.is_alive || !machine_.has_list) // a lone node accepts no peers
+  if (!node_.is_alive() || !machine_.has_list) // a lone node accepts no peers
     return;
   if (node_.is_suspended(node_thread::raft) || !socket_buffer_.empty()) {
     socket_buffer_.emplace_back(std::move(event), trace::current);
@@ -212,9 +210,9 @@ void server_process::on_link_event(cluster::link_event event) {
 void server_process::deliver(cluster::link_event event) {
   router_inputs_ += std::holds_alternative<raft::received>(event) ? 0 : 1;
   if (const auto* const received = std::get_if<raft::received>(&event)) {
-    cluster_.stickiness_checker().on_receive(node_.member, *received);
+    sim_.checks().leases.on_receive(node_.member, *received);
   } else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event)) {
-    cluster_.stickiness_checker().on_connection_closed(node_.member, closed->peer);
+    sim_.checks().leases.on_connection_closed(node_.member, closed->peer);
   }
   std::vector<cluster::link_event> events;
   events.push_back(std::move(event));
@@ -224,22 +222,22 @@ void server_process::deliver(cluster::link_event event) {
 void server_process::read_queued_input() {
   constexpr std::size_t events_per_read = 16;
   const auto& node = node_; // the server may crash while it runs, which destroys this object
-  while (node.process && !node.is_suspended(node_thread::raft) && !socket_buffer_.empty()) {
+  while (node.process() && !node.is_suspended(node_thread::raft) && !socket_buffer_.empty()) {
     for (std::size_t i = 0; i < events_per_read && !socket_buffer_.empty(); ++i) {
       const trace::context_scope arrival(socket_buffer_.front().second);
       deliver(std::move(socket_buffer_.front().first));
       socket_buffer_.pop_front();
     }
-    cluster_.run_until_idle();
+    sim_.loop().run_until_idle();
   }
 }
 
 // ---- checks
 
-std::uint64_t server_process::checksum() const { return node_.busy_router ? 0 : state().checksum(); }
+std::uint64_t server_process::checksum() const { return node_.is_router_busy() ? 0 : state().checksum(); }
 
 void server_process::after_step(const raft::core& core, const raft::effects& effects) {
-  cluster_.after_step(node_, core, effects);
+  node_.after_step(core, effects);
   if (!effects.install_snapshot)
     return;
   machine_.skipped.emplace_back(state().applied(), effects.install_snapshot->last_index);
@@ -247,7 +245,7 @@ void server_process::after_step(const raft::core& core, const raft::effects& eff
 }
 
 void server_process::on_idle() {
-  if (!server_ || !node_.is_alive)
+  if (!server_ || !node_.is_alive())
     return;
   check_mailboxes();
   if (state().loading()) // the keys are missing meanwhile
@@ -257,7 +255,7 @@ void server_process::on_idle() {
 }
 
 void server_process::sample_checksum() {
-  if (node_.busy_router) // the state includes the writes of a script that has not ended
+  if (node_.is_router_busy()) // the state includes the writes of a script that has not ended
     return;
   if (!state().is_version_unsupported() && !state().loading())
     cluster_.history_.on_checksum(state().applied(), {node_.id, checksum(), state().keyspace().used_bytes()});
@@ -269,7 +267,7 @@ void server_process::check_no_view_before_session(const raft::entry& entry) {
   const auto& members = state().cluster();
   if (!state().keyspace().state().shared.views.empty() && members.find_by_session(session_) == nullptr &&
       !members.was_removed(node_.member))
-    cluster_.add_violation(
+    sim_.add_violation(
         fmt::format("a restart does less: {} applies entry {} beside a view before it has a session",
                     machine_.name, entry.index.value));
 }
@@ -283,8 +281,8 @@ void server_process::check_mailboxes() {
   if (queued == 0)
     router_inputs_ = 0;
   else if (queued > router_inputs_ + max_commits + timers_and_role_changes)
-    cluster_.add_violation(fmt::format("bounded mailboxes: {} messages are queued for the router of {}",
-                                       queued, to_string(node_.id)));
+    sim_.add_violation(fmt::format("bounded mailboxes: {} messages are queued for the router of {}", queued,
+                                   to_string(node_.id)));
 }
 
 } // namespace troupe::testkit

@@ -11,10 +11,10 @@
 
 namespace troupe::testkit {
 
-class server_process final : public node_process {
+class server_process final : public simulated_process {
  public:
   /// @throws disk::disk_error if the node refuses to start
-  server_process(server_cluster& cluster, virtual_node& node);
+  server_process(server_cluster& cluster, machine& node);
   ~server_process() override;
 
   actors::actor_group* actors() override { return server_ ? &*server_ : nullptr; }
@@ -57,12 +57,14 @@ class server_process final : public node_process {
   virtual_disk& disk() const { return *node_.storage.disk; }
 
   server_cluster& cluster_;
-  virtual_node& node_;
-  server_cluster::machine& machine_;
+  simulation& sim_ = cluster_.sim_;
+  machine& node_;
+  server_cluster::installation& machine_;
   std::string session_;
-  virtual_budget budget_{cluster_,        cluster_.started_at_,
-                         node_.id,        cluster_.settings_.memory_faults,
-                         machine_.memory, [this] { return data_bytes(); }};
+  virtual_budget budget_{
+      sim_, cluster_.started_at_, node_.id, cluster_.settings_.memory_faults, machine_.memory, [this] {
+        return data_bytes();
+      }};
   virtual_link link_;
   std::optional<actors::rollback_witness> witness_;
   std::optional<actors::server> server_;

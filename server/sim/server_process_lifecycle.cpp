@@ -18,7 +18,7 @@ void server_process::open_directory() {
     start_lifecycle();
   }
   if (lifecycle_->current() == lifecycle_phase::rejoining && !was_rejoining && !node_.storage.undo_damage)
-    cluster_.add_violation(fmt::format("restart succeeds: a crash has cost {} its id", to_string(node_.id)));
+    sim_.add_violation(fmt::format("restart succeeds: a crash has cost {} its id", to_string(node_.id)));
 }
 
 void server_process::start_lifecycle() {
@@ -26,15 +26,15 @@ void server_process::start_lifecycle() {
   const auto listed = machine_.has_list ? listed_node_count(settings, cluster_.ids().size()) : 0;
   const auto log = [this](disk::lifecycle::severity level, const std::string& text) {
     using enum actors::log_level;
-    cluster_.emit_log(node_.id, level == disk::lifecycle::severity::info ? info : warning, text);
+    node_.log(level == disk::lifecycle::severity::info ? info : warning, text);
   };
   lifecycle_.emplace(disk(),
                      disk::lifecycle_options{machine_.name, initial_cluster(cluster_.place(), listed),
                                              machine_.version, settings.founding_delay,
-                                             cluster_.initial_members().voters, small_segments},
-                     cluster_.now(), log);
+                                             cluster_.initial_voters(), small_segments},
+                     sim_.now(), log);
   const auto soon = [this](void (server_process::*action)()) {
-    cluster_.schedule_for(node_.id, cluster_.now(), std::bind_front(action, this));
+    node_.schedule_after({}, std::bind_front(action, this));
   };
   switch (lifecycle_->current()) {
   case lifecycle_phase::bootstrapping:
@@ -50,33 +50,29 @@ void server_process::start_lifecycle() {
 
 /// Passes an input to the lifecycle, and restarts the process if that has given the node an id.
 void server_process::drive(const std::function<void()>& input) {
-  if (!node_.is_alive)
+  if (!node_.is_alive())
     return;
   try {
     input();
   } catch (const disk::disk_error& error) {
-    return cluster_.make_host(node_).fatal(error.what());
+    return node_.make_host().fatal(error.what());
   }
   if (lifecycle_->current() == lifecycle_phase::has_new_id)
     restart();
 }
 
 void server_process::restart() {
-  if (!std::exchange(node_.is_alive, false))
-    return;
-  cluster_.schedule_for(node_.id, cluster_.now(), [&cluster = cluster_, id = node_.id] {
-    cluster.crash(id);
-    cluster.start(id);
-  });
+  if (node_.is_alive())
+    node_.defer_crash([&node = node_] { node.start(); }); // the crash destroys this object
 }
 
 void server_process::poll_bootstrap() {
   constexpr duration tick_interval = std::chrono::milliseconds(50);
   drive([this] {
-    for (const auto& request : lifecycle_->on_tick(cluster_.now()))
+    for (const auto& request : lifecycle_->on_tick(sim_.now()))
       send_request(request);
   });
-  cluster_.schedule_for(node_.id, cluster_.now() + tick_interval, [this] { poll_bootstrap(); });
+  node_.schedule_after(tick_interval, [this] { poll_bootstrap(); });
 }
 
 /// Unlike on a real connection, the response may also arrive after the timeout.
@@ -85,11 +81,10 @@ void server_process::send_request(const disk::lifecycle::request& request) {
   auto& contact = contacts_[request.contact];
   contact.address = request.to.address;
   link_.request_bootstrap(contact.address, request.message);
-  cluster_.schedule_for(node_.id, cluster_.now() + timeout,
-                        [this, position = request.contact, responses = contact.responses] {
-                          if (contacts_.at(position).responses == responses)
-                            drive([&] { lifecycle_->on_failure(position, "timed out", cluster_.now()); });
-                        });
+  node_.schedule_after(timeout, [this, position = request.contact, responses = contact.responses] {
+    if (contacts_.at(position).responses == responses)
+      drive([&] { lifecycle_->on_failure(position, "timed out", sim_.now()); });
+  });
 }
 
 void server_process::on_bootstrap_response(const std::string& address,
@@ -102,23 +97,23 @@ void server_process::on_bootstrap_response(const std::string& address,
   for (auto& entry : contacts_)
     if (entry.second.address == address) {
       ++entry.second.responses;
-      drive([&] { lifecycle_->on_response(entry.first, response, cluster_.now()); });
+      drive([&] { lifecycle_->on_response(entry.first, response, sim_.now()); });
     }
 }
 
 void server_process::poll_rejoin() {
   constexpr duration retry_interval = std::chrono::milliseconds(200);
   link_.request_rejoin(lifecycle_->known_peers().identity.self);
-  cluster_.schedule_for(node_.id, cluster_.now() + retry_interval, [this] { poll_rejoin(); });
+  node_.schedule_after(retry_interval, [this] { poll_rejoin(); });
 }
 
 void server_process::add_lifecycle_hooks(actors::server_hooks& hooks) {
   const auto record = [this](const std::function<void()>& change) {
     try {
-      if (node_.is_alive)
+      if (node_.is_alive())
         change();
     } catch (const disk::disk_error& error) {
-      cluster_.emit_log(node_.id, actors::log_level::warning, error.what());
+      node_.log(actors::log_level::warning, error.what());
     }
   };
   hooks.router.on_members_changed = [this, record](const std::vector<cluster::peer_info>& members) {
@@ -131,8 +126,8 @@ void server_process::add_lifecycle_hooks(actors::server_hooks& hooks) {
   };
   hooks.on_data_loss = [this](replica_id member, const std::string& evidence) {
     drive([&] {
-      if (!cluster_.has_lost_storage(node_.member))
-        cluster_.add_violation(
+      if (!sim_.checks().has_lost_storage(node_.member))
+        sim_.add_violation(
             fmt::format("no false report of data loss: {}: {}", to_string(node_.id), evidence));
       serving_->on_data_loss(disk(), member, evidence);
       restart();

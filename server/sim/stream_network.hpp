@@ -2,8 +2,7 @@
 // Ordered connections, like TCP's, over a virtual_network. Data is delayed behind earlier data, and is lost
 // only when its connection breaks or is silent.
 
-#include "testkit/cluster/simulation/virtual_cluster.hpp"
-#include "testkit/cluster/simulation/virtual_network.hpp"
+#include "testkit/cluster/simulation/simulation.hpp"
 
 namespace troupe::testkit {
 
@@ -18,13 +17,7 @@ class stream_network {
  public:
   static constexpr duration tcp_timeout = std::chrono::seconds(4);
 
-  /// @param recorder  may be null
-  stream_network(virtual_cluster& cluster, random_source rng, trace::recorder* recorder);
-  stream_network(const stream_network&) = delete;
-  stream_network& operator=(const stream_network&) = delete;
-
-  virtual_network& links() { return links_; }
-  void on_delivery_status(virtual_network::status_hook hook) { on_status_ = std::move(hook); }
+  explicit stream_network(simulation& sim) : sim_(sim) {}
 
   /// Schedules `deliver`, and returns false instead if the connection breaks: the network has lost the data,
   /// or would delay it beyond TCP's timeout. Between nodes, data may arrive twice in a row, and
@@ -41,15 +34,7 @@ class stream_network {
   instant last_arrival() const { return last_arrival_; }
 
  private:
-  std::string label_of(replica_id id) const;
-
-  virtual_cluster& cluster_;
-  trace::recorder* recorder_;
-  virtual_network links_;
-  virtual_network::status_hook on_status_;
-  // The outcome of the `send` in progress.
-  delivery_status status_ = delivery_status::sent;
-  std::vector<instant> copies_; ///< when each arrives
+  simulation& sim_;
   instant last_arrival_{};
 };
 

@@ -65,20 +65,19 @@ bool peer_connections::has_been_silent(instant since) const {
 
 virtual_link::connection_ends::connection_ends(virtual_link& link, replica_id peer)
     : queue(
-          link.cluster_,
-          [&link, peer] { return link.connections_.network.links().quality(link.node_, peer).bandwidth; },
+          link.sim_, [&link, peer] { return link.sim_.links().quality(link.node_, peer).bandwidth; },
           link.callbacks_.is_suspended) {}
 
 virtual_link::virtual_link(peer_connections& connections, replica_id node, std::string name,
                            callbacks handlers)
-    : connections_(connections), cluster_(connections.cluster), node_(node), name_(std::move(name)),
-      callbacks_(std::move(handlers)), process_{++connections.last_incarnation, cluster_.now()} {
+    : connections_(connections), sim_(connections.sim), node_(node), name_(std::move(name)),
+      callbacks_(std::move(handlers)), process_{++connections.last_incarnation, sim_.now()} {
   connections_.links[node_] = this;
 }
 
 virtual_link::~virtual_link() {
   connections_.links.erase(node_);
-  for (const auto other : cluster_.ids())
+  for (const auto other : sim_.ids())
     disconnect(other, true);
 }
 
@@ -92,7 +91,7 @@ std::string virtual_link::describe(std::string_view bytes) {
 
 template <class Frame>
 void virtual_link::transmit(replica_id node, Frame message) {
-  if (!cluster_.is_alive(node_) || node == node_ || node == no_replica)
+  if (!sim_.is_alive(node_) || node == node_ || node == no_replica)
     return;
   const peer::frame whole(std::move(message));
   std::string bytes;
@@ -152,16 +151,16 @@ void virtual_link::send_last_piece(const route& path, send_queue::position sent,
 }
 
 void virtual_link::send(replica_id to, peer_message message) {
-  if (cluster_.is_alive(node_))
+  if (sim_.is_alive(node_))
     callbacks_.on_send(to, message);
   if (const auto peer = std::ranges::find(peers_, to, &cluster::peer_info::id); peer != peers_.end())
     greet_empty_node(*peer);
-  transmit(cluster_.node_of(to), peer::raft_frame{std::move(message)});
+  transmit(sim_.node_of(to), peer::raft_frame{std::move(message)});
 }
 
 void virtual_link::send(replica_id to, cluster::message message) {
   if (!is_former_member(to)) // a real link has closed that connection
-    transmit(cluster_.node_of(to), peer::router_frame{std::move(message)});
+    transmit(sim_.node_of(to), peer::router_frame{std::move(message)});
 }
 
 /// Refuses no peer: simulated nodes run today's program, whatever cluster version they announce.
@@ -169,16 +168,16 @@ void virtual_link::send(replica_id to, cluster::notice notice) {
   std::visit(
       [&]<class Notice>([[maybe_unused]] Notice& payload) {
         if constexpr (!std::is_same_v<Notice, cluster::peer_refusal>)
-          transmit(cluster_.node_of(to), std::move(payload));
+          transmit(sim_.node_of(to), std::move(payload));
       },
       notice);
 }
 
 std::map<replica_id, cluster::traffic_stats> virtual_link::traffic() const {
-  const auto& links = connections_.network.links();
+  const auto& links = sim_.links();
   std::map<replica_id, cluster::traffic_stats> all;
   for (const auto& peer : peers_)
-    if (const auto node = cluster_.node_of(peer.id); node != node_ && node != no_replica)
+    if (const auto node = sim_.node_of(peer.id); node != node_ && node != no_replica)
       all[peer.id].round_trip = links.quality(node_, node).delay + links.quality(node, node_).delay;
   return all;
 }
@@ -191,7 +190,7 @@ void virtual_link::broadcast(const cluster::status_report& status, const state_c
       send(peer.id, cluster::notice(checksum));
   }
   for (auto& [node, ends] : ends_)
-    if (ends.outbound && cluster_.is_alive(node_))
+    if (ends.outbound && sim_.is_alive(node_))
       probe(node, ends);
 }
 
@@ -200,12 +199,12 @@ void virtual_link::announce(const cluster::position_report& position) {
   for (auto& [node, ends] : ends_)
     ends.has_position = false;
   for (const auto& peer : peers_)
-    transmit(cluster_.node_of(peer.id), position);
+    transmit(sim_.node_of(peer.id), position);
 }
 
 /// Sends an echo, or replaces the connection if nothing comes back on it.
 void virtual_link::probe(replica_id node, connection_ends& ends) {
-  const auto now = cluster_.now();
+  const auto now = sim_.now();
   if (receiver_of(connections_, *ends.outbound) == nullptr)
     return close(node);
   if (ends.monitor.check_silence(now, stream_network::tcp_timeout))
@@ -220,13 +219,13 @@ void virtual_link::probe(replica_id node, connection_ends& ends) {
 
 /// A real link keeps trying the peer's address, where a node without an id may be listening.
 void virtual_link::greet_empty_node(const cluster::peer_info& peer) {
-  for (const auto node : cluster_.ids())
-    if (cluster_.member_of(node) == no_replica && peer_address(node) == peer.address)
-      transmit(node, peer::introduction{{peer::peer_protocol_version, {}, cluster_.member_of(node_), name_}});
+  for (const auto node : sim_.ids())
+    if (sim_.member_of(node) == no_replica && peer_address(node) == peer.address)
+      transmit(node, peer::introduction{{peer::peer_protocol_version, {}, sim_.member_of(node_), name_}});
 }
 
 void virtual_link::request_rejoin(replica_id member) {
-  for (const auto node : cluster_.ids())
+  for (const auto node : sim_.ids())
     transmit(node, peer::rejoin_request{{peer::peer_protocol_version, {}, member, name_, site::peer_port}});
 }
 
@@ -239,7 +238,7 @@ void virtual_link::request_bootstrap(const std::string& address, const cluster::
   peer::bootstrap_hello message;
   message.sender.name = name_;
   message.request = request;
-  for (const auto node : cluster_.ids())
+  for (const auto node : sim_.ids())
     if (peer_address(node) == address)
       transmit(node, message);
 }
@@ -263,7 +262,7 @@ virtual_link* virtual_link::receiver_of(const peer_connections& connections, con
 /// Tells the connection's monitor what has arrived, and answers. A suspended node counts these bytes with
 /// later ones.
 void virtual_link::on_bytes(const route& path, send_queue::position arrived, bool is_echo) {
-  if (callbacks_.is_suspended() || !cluster_.is_alive(node_))
+  if (callbacks_.is_suspended() || !sim_.is_alive(node_))
     return;
   auto& ends = ends_with(path.from);
   if (std::exchange(ends.inbound_dial, path.dial) != path.dial) {
@@ -271,30 +270,29 @@ void virtual_link::on_bytes(const route& path, send_queue::position arrived, boo
     ends.read_offset = 0;
   }
   const auto bytes = arrived.offset - std::exchange(ends.read_offset, arrived.offset);
-  const auto result = ends.monitor.on_read(bytes, arrived.partial_bytes, cluster_.now());
+  const auto result = ends.monitor.on_read(bytes, arrived.partial_bytes, sim_.now());
   if (is_echo)
     reply(path, [node = node_](virtual_link& sender) { sender.ends_with(node).monitor.on_echo(); });
   if (result.reply)
-    reply(path, [node = node_, member = cluster_.member_of(node_),
-                 receipt = *result.reply](virtual_link& sender) {
-      if (sender.ends_with(node).monitor.on_receipt(receipt, sender.cluster_.now()) && member != no_replica)
-        sender.callbacks_.on_event(raft::link_progress{member, raft::progress_kind::reported});
-    });
+    reply(path,
+          [node = node_, member = sim_.member_of(node_), receipt = *result.reply](virtual_link& sender) {
+            if (sender.ends_with(node).monitor.on_receipt(receipt, sender.sim_.now()) && member != no_replica)
+              sender.callbacks_.on_event(raft::link_progress{member, raft::progress_kind::reported});
+          });
   if (result.is_progress)
     callbacks_.on_event(raft::link_progress{path.member, raft::progress_kind::arriving});
 }
 
 /// Sends against the flow of a connection. Like TCP's acknowledgements, this passes a one-way partition.
 void virtual_link::reply(const route& path, std::function<void(virtual_link&)> on_arrival) {
-  const auto delay = connections_.network.links().quality(path.to, path.from).delay;
-  cluster_.schedule_at(
-      cluster_.now() + delay, [&links = connections_.links, path, action = std::move(on_arrival)] {
-        const auto sender = links.find(path.from);
-        if (sender == links.end())
-          return;
-        if (const auto& open = sender->second->ends_with(path.to).outbound; open && open->dial == path.dial)
-          action(*sender->second);
-      });
+  const auto delay = sim_.links().quality(path.to, path.from).delay;
+  sim_.schedule_at(sim_.now() + delay, [&links = connections_.links, path, action = std::move(on_arrival)] {
+    const auto sender = links.find(path.from);
+    if (sender == links.end())
+      return;
+    if (const auto& open = sender->second->ends_with(path.to).outbound; open && open->dial == path.dial)
+      action(*sender->second);
+  });
 }
 
 void virtual_link::set_peers(const std::vector<cluster::peer_info>& peers) {
@@ -310,7 +308,7 @@ bool virtual_link::is_former_member(replica_id member) const {
 
 void virtual_link::reject_former_member(replica_id node, replica_id member) {
   const auto sender = connections_.links.find(node);
-  if (sender == connections_.links.end() || cluster_.member_of(node) != member)
+  if (sender == connections_.links.end() || sim_.member_of(node) != member)
     return;
   if (const auto* const successor =
           cluster::find_successor(peers_, {member, sender->second->name_, peer_address(node)}))
@@ -323,13 +321,13 @@ void virtual_link::admit(replica_id member, cluster::incarnation_id incarnation)
   auto& guard = guards_[member];
   if (!guard.is_admitted(incarnation)) {
     guard.on_disconnected(false);
-    if (guard.decide({incarnation}, {}, cluster_.now()).outcome !=
+    if (guard.decide({incarnation}, {}, sim_.now()).outcome !=
         cluster::identity_guard::verdict::kind::admitted)
-      cluster_.add_violation("a restarted node is admitted at once: " + to_string(member));
+      sim_.add_violation("a restarted node is admitted at once: " + to_string(member));
   }
   guard.on_connected();
-  guard.on_heard(cluster_.now());
-  heard_at_[incarnation] = cluster_.now();
+  guard.on_heard(sim_.now());
+  heard_at_[incarnation] = sim_.now();
 }
 
 bool virtual_link::has_heard(cluster::incarnation_id sender, instant since) const {
@@ -350,8 +348,7 @@ void virtual_link::receive(replica_id node, replica_id member, std::string_view 
   std::string error;
   auto message = decode(bytes, error);
   if (!message)
-    return cluster_.add_violation(
-        fmt::format("peer messages are valid: from {}: {}", to_string(member), error));
+    return sim_.add_violation(fmt::format("peer messages are valid: from {}: {}", to_string(member), error));
   if (const auto* const hello = std::get_if<peer::introduction>(&*message))
     return callbacks_.on_member_seen({hello->sender.name, peer_address(node)});
   if (const auto* const notice = std::get_if<peer::superseded>(&*message))
@@ -399,7 +396,7 @@ virtual_link::route virtual_link::connect(replica_id to) {
                           .dial = ++shared.dials};
     ends.monitor.on_connected();
   }
-  ends.outbound->member = cluster_.member_of(node_); // a node may get its id after it has dialed
+  ends.outbound->member = sim_.member_of(node_); // a node may get its id after it has dialed
   return *ends.outbound;
 }
 
@@ -409,19 +406,18 @@ void virtual_link::close(replica_id to) {
   ends_with(to).has_position = false;
   ends_with(to).queue.clear();
   if (std::exchange(connection(node_, to).data.is_silent, false))
-    connections_.silence_ended_at = cluster_.now();
+    connections_.silence_ended_at = sim_.now();
 }
 
 /// The receiver notices after the data in flight. If no packet can reach it, it notices when its keepalive
 /// times out, unless a new connection has replaced this one by then.
 void virtual_link::disconnect(replica_id to, bool has_ended) {
   auto& broken = connection(node_, to);
-  const bool is_noticed =
-      has_power_ && !broken.data.is_silent && !connections_.network.links().is_cut(node_, to);
+  const bool is_noticed = has_power_ && !broken.data.is_silent && !sim_.links().is_cut(node_, to);
   close(to);
-  if (!std::exchange(broken.is_established, false) || cluster_.member_of(node_) == no_replica)
+  if (!std::exchange(broken.is_established, false) || sim_.member_of(node_) == no_replica)
     return;
-  const auto notify = [&links = connections_.links, to, member = cluster_.member_of(node_),
+  const auto notify = [&links = connections_.links, to, member = sim_.member_of(node_),
                        is_orderly = has_ended && is_noticed] {
     if (const auto receiver = links.find(to); receiver != links.end()) {
       receiver->second->guards_[member].on_disconnected(is_orderly);
@@ -430,11 +426,11 @@ void virtual_link::disconnect(replica_id to, bool has_ended) {
   };
   if (is_noticed)
     return connections_.network.after_data(broken.data, notify);
-  cluster_.schedule_at(cluster_.now() + stream_network::tcp_timeout,
-                       [notify, &broken, generation = broken.generation] {
-                         if (broken.generation == generation)
-                           notify();
-                       });
+  sim_.schedule_at(sim_.now() + stream_network::tcp_timeout,
+                   [notify, &broken, generation = broken.generation] {
+                     if (broken.generation == generation)
+                       notify();
+                   });
 }
 
 void virtual_link::reset_connection(replica_id to) {
@@ -444,7 +440,7 @@ void virtual_link::reset_connection(replica_id to) {
 
 void virtual_link::reset_connections() {
   for (const auto& [node, ends] : ends_)
-    if (ends.outbound && cluster_.is_alive(node_))
+    if (ends.outbound && sim_.is_alive(node_))
       reset_connection(node);
 }
 

@@ -30,7 +30,7 @@ struct peer_connections {
     std::uint64_t dials = 0;      ///< also counts the attempts that have failed
   };
 
-  virtual_cluster& cluster;
+  simulation& sim;
   stream_network& network;
   site place;
   std::map<replica_id, virtual_link*> links{};                            ///< by node
@@ -139,7 +139,7 @@ class virtual_link final : public cluster::cluster_link {
   void disconnect(replica_id to, bool has_ended = false);
 
   peer_connections& connections_;
-  virtual_cluster& cluster_;
+  simulation& sim_;
   replica_id node_;
   std::string name_;
   callbacks callbacks_;

@@ -28,9 +28,9 @@ virtual_sockets::socket& virtual_sockets::find(client_id client, call_name call)
 // ---- the client's side
 
 client_id virtual_sockets::connect(replica_id node, const std::string& host) {
-  check_replica(node, cluster_.ids().size());
+  check_replica(node, sim_.ids().size());
   const auto sequence = sockets_.size() + 1;
-  const auto client = resp::make_client_id(sequence, cluster_.member_of(node));
+  const auto client = resp::make_client_id(sequence, sim_.member_of(node));
   auto& connection =
       sockets_.emplace(client, socket{{first_client, node}, {node, first_client}}).first->second;
   if (const auto listener = listeners_.find(node); listener != listeners_.end()) {
@@ -65,7 +65,7 @@ std::string virtual_sockets::receive(client_id client) {
   auto& connection = find(client);
   connection.unread_bytes -= connection.output.size();
   if (connection.is_writing) // actors run only in a step, and the caller may be outside of one
-    cluster_.schedule_at(cluster_.now(), [] {});
+    sim_.schedule_at(sim_.now(), [] {});
   complete_operations(client);
   return std::exchange(connection.output, {});
 }
@@ -89,7 +89,7 @@ void virtual_sockets::disconnect_unnoticed(client_id client, duration lag) {
   connection.is_connected = false;
   network_.after_data(connection.to_server, [this, client, lag, &connection] {
     connection.has_input_ended = true;
-    cluster_.schedule_at(cluster_.now() + lag, [this, client] { complete_operations(client); });
+    sim_.schedule_at(sim_.now() + lag, [this, client] { complete_operations(client); });
   });
 }
 
@@ -107,7 +107,7 @@ void virtual_sockets::end_output(client_id client) {
 /// Breaks the connection in both directions. Data in flight is lost.
 void virtual_sockets::reset(client_id client) {
   find(client).has_input_ended = true;
-  cluster_.schedule_at(cluster_.now(), [this, client] {
+  sim_.schedule_at(sim_.now(), [this, client] {
     complete_operations(client);
     end_output(client);
   });
@@ -134,7 +134,7 @@ void virtual_sockets::read(client_id client) {
 
 bool virtual_sockets::write(client_id client, resp::output_chunk& chunk) {
   auto& connection = find(client);
-  if (!connection.is_open || !cluster_.is_alive(connection.to_server.to))
+  if (!connection.is_open || !sim_.is_alive(connection.to_server.to))
     return false;
   const auto deliver = [&connection](const std::string& data) {
     if (!connection.is_connected)

@@ -16,8 +16,8 @@ class virtual_sockets final : private resp::client_sockets {
  public:
   using event_handler = std::function<void(resp::socket_event)>;
 
-  virtual_sockets(virtual_cluster& cluster, stream_network& network, random_source rng, site place)
-      : cluster_(cluster), network_(network), rng_(std::move(rng)), site_(place) {}
+  virtual_sockets(simulation& sim, stream_network& network, random_source rng, site place)
+      : sim_(sim), network_(network), rng_(std::move(rng)), site_(place) {}
 
   // ---- the client's side. These throw `usage_error` for a node or a connection that does not exist.
 
@@ -86,7 +86,7 @@ class virtual_sockets final : private resp::client_sockets {
   void reset(client_id client);
   static void notify(const socket& connection);
 
-  virtual_cluster& cluster_;
+  simulation& sim_;
   stream_network& network_;
   random_source rng_;
   site site_;

@@ -1,8 +1,8 @@
 #pragma once
 // Calls the API of an in-process cluster in random order, with valid and invalid arguments.
 
-#include "testkit/cluster/api/members.hpp"
-#include "testkit/cluster/simulation/virtual_cluster.hpp"
+#include "testkit/cluster/cluster_controls.hpp"
+#include "testkit/cluster/simulation/simulation.hpp"
 
 #include <doctest/doctest.h>
 
@@ -179,6 +179,10 @@ class random_caller {
     TROUPE_RANDOM_CALL(cluster, advance_clock, id(), span());
     TROUPE_RANDOM_CALL(cluster, set_clock_skew, id(), milliseconds(span().count()));
     TROUPE_RANDOM_CALL(cluster, transfer_leadership, cluster.leader().value_or(id()), id());
+  }
+
+  template <class Cluster>
+  void add_reconfigurations(Cluster& cluster) {
     TROUPE_RANDOM_CALL(cluster, reconfigure, id(), {some_ids(), some_ids()});
     TROUPE_RANDOM_CALL(
         cluster, reconfigure, cluster.leader().value_or(id()),
@@ -198,13 +202,13 @@ class random_caller {
     TROUPE_RANDOM_CALL(links, is_cut, id(), id());
   }
 
-  void add_internals(testkit::virtual_cluster& cluster) {
-    TROUPE_RANDOM_CALL(cluster, step, );
-    TROUPE_RANDOM_CALL(cluster, stall, id(), static_cast<testkit::node_thread>(rng_.below(4)));
-    TROUPE_RANDOM_CALL(cluster, end_stall, id(), static_cast<testkit::node_thread>(rng_.below(4)));
-    TROUPE_RANDOM_CALL(cluster, after_steps, id(), number(), callback());
-    TROUPE_RANDOM_CALL(cluster, checksum, id());
-    TROUPE_RANDOM_CALL(cluster, mailbox_depths, id());
+  void add_internals(testkit::simulation& cluster) {
+    TROUPE_RANDOM_CALL(cluster.loop(), step, );
+    TROUPE_RANDOM_CALL(cluster.at(id(), "stall"), stall, static_cast<testkit::node_thread>(rng_.below(4)));
+    TROUPE_RANDOM_CALL(cluster.at(id(), "end_stall"), end_stall,
+                       static_cast<testkit::node_thread>(rng_.below(4)));
+    TROUPE_RANDOM_CALL(cluster.at(id(), "after_steps"), after_steps, number(), callback());
+    TROUPE_RANDOM_CALL(cluster.at(id(), "checksum"), checksum, );
     TROUPE_RANDOM_CALL(cluster, member_of, id());
     TROUPE_RANDOM_CALL(cluster, has_quorum_without, {id()});
     add("on_log", [&] { cluster.on_log([hook = callback()](auto&&...) { hook ? hook() : void(); }); });

@@ -12,10 +12,25 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/run_monitor.cpp
     chaos/schedule.cpp
     chaos/shrink.cpp
+    cluster_controls.cpp
     machine_chaos.cpp
-    simulation/network_links.cpp
-    clients/networked_cluster.cpp
-    replica/course_cluster.cpp
+    test_cluster.cpp
+    typed_cluster.cpp
+    api/members.cpp
+    api/stop_signals.cpp
+    api/test_registration.cpp
+    api/typed_commands.cpp
+    api/usage_checks.cpp
+    checkers/agreement_checker.cpp
+    checkers/commit_checker.cpp
+    checkers/election_checker.cpp
+    checkers/lease_checker.cpp
+    checkers/raft_checks.cpp
+    checkers/recovery_checker.cpp
+    checkers/request_checker.cpp
+    checkers/storage_checker.cpp
+    clients/client_cluster.cpp
+    clients/reply_checker.cpp
     node/node_cluster.cpp
     node/node_cluster_checks.cpp
     node/node_cluster_members.cpp
@@ -23,31 +38,17 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     node/node_cluster_options.cpp
     node/node_cluster_programs.cpp
     node/simulated_node.cpp
-    test_cluster.cpp
-    api/stop_signals.cpp
-    api/test_registration.cpp
-    simulation/trace_file.cpp
-    typed_cluster.cpp
-    api/typed_commands.cpp
-    api/usage_checks.cpp
-    checkers/agreement_checker.cpp
-    checkers/commit_checker.cpp
-    checkers/recovery_checker.cpp
-    checkers/election_checker.cpp
-    checkers/lease_checker.cpp
-    checkers/request_checker.cpp
-    checkers/storage_checker.cpp
-    simulation/fiber.cpp
-    api/members.cpp
-    replica/replica_cluster.cpp
-    simulation/virtual_clock.cpp
-    simulation/virtual_cluster.cpp
-    simulation/virtual_cluster_disks.cpp
-    simulation/virtual_cluster_checkers.cpp
-    simulation/virtual_cluster_time.cpp
-    simulation/virtual_cluster_trace.cpp
-    simulation/virtual_cluster_usage.cpp
     node/virtual_connection.cpp
+    replica/course_cluster.cpp
+    replica/replica_cluster.cpp
+    simulation/cluster_trace.cpp
+    simulation/event_loop.cpp
+    simulation/fiber.cpp
+    simulation/machine.cpp
+    simulation/machine_storage.cpp
+    simulation/network_links.cpp
+    simulation/simulation.cpp
+    simulation/virtual_clock.cpp
     simulation/virtual_disk.cpp
     simulation/virtual_log.cpp
     simulation/virtual_network.cpp

@@ -76,7 +76,7 @@ class cluster_fixture : public Cluster {
   cluster_fixture() : cluster_fixture(options_type{}) {}
   /// `Replicas` and `Seed` replace these two options if they have their default values.
   explicit cluster_fixture(options_type options) : Cluster(with_size_and_seed(std::move(options))) {}
-  ~cluster_fixture() { // NOLINT(modernize-use-override): not every `Cluster` has a virtual destructor
+  ~cluster_fixture() override {
     try {
       for (const auto& violation : this->verify())
         if (!is_expected(violation))

@@ -15,10 +15,8 @@
 #include "troupe/protocol/raft/options.hpp"
 #include "troupe/protocol/small_state_machine.hpp"
 #include "troupe/testkit/check/history/history.hpp"
-#include "troupe/testkit/cluster/api/members.hpp"
 #include "troupe/testkit/cluster/api/state_invariant.hpp"
-#include "troupe/testkit/cluster/api/usage_error.hpp"
-#include "troupe/testkit/cluster/simulation/network_links.hpp"
+#include "troupe/testkit/cluster/cluster_controls.hpp"
 
 #include <deque>
 #include <functional>
@@ -27,17 +25,13 @@
 #include <string>
 #include <vector>
 
-namespace troupe::raft {
-class core;
-}
 namespace troupe::actors {
 class router;
 }
 
 namespace troupe::testkit {
 
-class networked_cluster;
-class virtual_disk;
+class client_cluster;
 
 /// What the replicas of a cluster are.
 enum class wire_format {
@@ -135,48 +129,16 @@ struct tracked_request {
 /// Numbers the requests of a cluster, from 0.
 using request_number = std::size_t;
 
-/// The files of a replica at one instant; see `copy_disk`.
-using disk_copy = std::shared_ptr<const virtual_disk>;
-
 /// Runs replicas and their clients on the calling thread. The same seed and calls produce the same run.
-///
-/// Time is virtual. It begins at 1 s, ends after 365 days, and advances only in the calls that say "runs".
-///
-/// "Throws" means `usage_error`. Besides the cases that it lists, a function throws if it is given an id that
-/// does not exist, an empty function, or a deadline beyond the end of time. A state machine must not control
-/// its cluster; that throws too. An exception from a callback ends the call that runs the cluster.
-class test_cluster {
+/// cluster_controls.hpp has the general rules, and the calls for time, faults and inspection.
+class test_cluster : public cluster_controls {
  public:
   using options_type = cluster_options;
 
   /// Starts all replicas. Nodes have founded their cluster when it returns, but have no leader yet. Throws if
   /// an option is invalid, or the trace file cannot be created.
   explicit test_cluster(cluster_options options = {});
-  ~test_cluster();
-  test_cluster(const test_cluster&) = delete;
-  test_cluster& operator=(const test_cluster&) = delete;
-
-  // ---- time
-
-  /// Returns the virtual time.
-  instant now() const;
-  /// Returns the Unix time of a wall clock without skew.
-  wall_time true_wall_time() const;
-  /// Runs for this long. Throws if `interval` is negative.
-  void run_for(duration interval);
-  /// Runs up to and including `deadline`. Does nothing if that has passed.
-  void run_until(instant deadline);
-  /// Runs until `condition` holds. Returns false if it does not by `deadline`.
-  bool run_until(const std::function<bool()>& condition, instant deadline);
-  /// Runs until a leader has committed an entry of its term, and a majority follows it. Returns it, or
-  /// `no_replica` after the timeout. The nodes that follow it get up to a second more to become ready. Throws
-  /// if `timeout` is negative.
-  replica_id elect(duration timeout = std::chrono::seconds(30));
-  /// Schedules a callback, which may use the cluster. One for a time that has passed is called as soon as the
-  /// cluster runs. Callbacks for the same instant are called in order. If one runs the cluster, as `put`
-  /// does, later ones are called inside it, and that throws beyond a depth of 100; `submit` has no such
-  /// limit.
-  void schedule_at(instant when, std::function<void()> callback);
+  ~test_cluster() override;
 
   // ---- clients
 
@@ -203,106 +165,20 @@ class test_cluster {
   /// Returns all requests, by number.
   const std::deque<tracked_request>& requests() const;
 
-  // ---- processes
+  // ---- faults that only nodes or only course replicas have
 
-  /// Kills a replica, unless it is down. Its storage survives.
-  void crash(replica_id id);
-  /// Kills the leader, and returns its id. Throws if there is no leader.
-  replica_id crash_leader();
-  /// Stops a replica cleanly, unless it is down: it first syncs its log.
-  void shut_down(replica_id id);
-  /// Starts a replica from its storage, unless it is running. A disk fault may stop it again at once. Throws
-  /// if `make_state` returns null.
-  void start(replica_id id);
   /// Stops a node cleanly, unless it is down, and starts it with another program. Its later starts use that
   /// program too, and so does `add_node`. If the program is older than the cluster, the node stops, and
   /// `status` says so. Throws if `make_state` returns null, if `version` is 0, and for course replicas.
   void restart(replica_id id, state_machine_factory make_state, std::uint32_t version);
-  /// Calls `start` for every replica.
-  void start_all();
-  /// Suspends a replica, like SIGSTOP. Messages wait in its socket buffer. Throws if it is down.
-  void pause(replica_id id);
-  /// Continues a replica, if it is paused.
-  void resume(replica_id id);
-
-  // ---- the network
-
-  /// Partitions these replicas from the rest until `heal`. Clients still reach every replica. Throws if
-  /// `inside` has none or all of the replicas.
-  void isolate(const std::vector<replica_id>& inside);
-  /// Restores all links that are cut.
-  void heal();
   /// Breaks all connections of a node, unless it is down, and loses what is in flight. It then connects
   /// again. Throws for course replicas.
   void reset_connections(replica_id id);
-  /// Returns the links, to cut or degrade them, or to hold messages.
-  network_links& network();
   /// Schedules the delivery of a held message to a replica or a client. A replica that is down loses it.
   /// Throws for nodes.
   void deliver(replica_id to, std::string bytes, instant when);
-
-  // ---- storage
-
-  /// Delays the replica's writes; a crash during the delay loses them. Throws unless `latency` is from 0 to
-  /// one day.
-  void set_storage_latency(replica_id id, duration latency);
-  /// Erases a replica's storage. At its next start, a node joins in place of its former self, and counts as
-  /// `running` from then on. A course replica cannot tell, so violations may follow. Throws if the replica is
-  /// running.
-  void wipe(replica_id id);
-  /// Fails one of the next disk operations (1: the next one), so that the replica stops itself. Throws if
-  /// `operations` is 0. Without the option `durable`, it also throws unless `operations` is 1 and the replica
-  /// is running.
-  void fail_write(replica_id id, std::size_t operations);
-  /// Cancels the faults of `fail_write`, `crash_in_write` and `fail_reads` that have not occurred yet.
-  void clear_disk_faults(replica_id id);
-
-  // ---- disks. For course replicas, all of these throw without the option `durable`. Faults belong to the
-  // disk, so `wipe` and `restore_disk` end them.
-
-  /// Cuts the power just before one of the next disk operations (1: the next one). If the replica is down,
-  /// counting begins at its next start. An earlier crash cancels this one. Throws if `operations` is 0.
-  void crash_in_write(replica_id id, std::size_t operations);
-  /// Fails all reads of the disk, so that the replica refuses to start.
-  void fail_reads(replica_id id);
-  /// Shrinks the disk to what it holds now plus this many log segments, unless it is already smaller.
-  void shrink_disk(replica_id id, std::size_t free_segments);
-  /// Undoes `shrink_disk`.
-  void grow_disk(replica_id id);
-  /// Corrupts one bit, which `selector` chooses; any value is valid. If the replica then refuses to start,
-  /// `start` restores the bit and tries again. Throws if the replica is running, or has no intact log.
-  void flip_bit(replica_id id, std::uint64_t selector);
-  /// Zeroes the last batch of the log; otherwise like `flip_bit`. Throws unless `shut_down` has stopped the
-  /// replica, because after a crash this damage could not be told from a torn write.
-  void zero_log_tail(replica_id id);
-  /// Returns a copy of the replica's files.
-  disk_copy copy_disk(replica_id id) const;
-  /// Replaces the replica's files with an older copy. As after `wipe`, violations may follow. Throws if the
-  /// replica is running, or if the copy is null, damaged or that of another id.
-  void restore_disk(replica_id id, const disk_copy& copy);
-
-  // ---- state machines
-
   /// Makes the calls of a node's state machine take time, also after a restart. Throws for course replicas.
   void set_call_times(replica_id id, call_times times);
-
-  // ---- clocks
-
-  /// Sets the rate of a replica's clock, in millionths of the true rate. Timers that are already set keep
-  /// their deadlines. Throws unless `rate` is from 10'000 to 100'000'000.
-  void set_clock_rate(replica_id id, std::int64_t rate);
-  /// Steps a replica's clock forward, and fires the timeouts that expire. Throws if `amount` is negative, or
-  /// takes the clock beyond 50 years.
-  void advance_clock(replica_id id, duration amount);
-  /// Sets how far a machine's wall clock is ahead. Call it again to correct that. Throws if `skew`
-  /// exceeds 50 years in either direction.
-  void set_clock_skew(replica_id id, std::chrono::milliseconds skew);
-
-  // ---- leadership and membership
-
-  /// Begins a leadership transfer, unless both ids are the leader's. Throws if `from` is down or paused, or
-  /// refuses: it must be the leader, and `to` another voter that it can reach.
-  void transfer_leadership(replica_id from, replica_id to);
   /// Proposes a configuration; `with_role` builds one. Throws if `leader` is down or paused, or refuses: it
   /// must be the leader, the previous change must be committed, and at most one voter may differ. Throws for
   /// nodes, which have the next four calls instead.
@@ -326,6 +202,7 @@ class test_cluster {
   // ---- operating nodes. These throw for course replicas. The first five run until they have the result of
   // the same call of `troupe::node`, and throw if `at` is down.
 
+  using cluster_controls::transfer_leadership;
   /// @param to  a node's name, which is its id as text
   reply transfer_leadership(replica_id at, std::string_view to = {});
   /// The function must not control the cluster.
@@ -345,62 +222,37 @@ class test_cluster {
 
   // ---- inspection
 
-  /// Returns the ids of all replicas, in order. `add_node` invalidates its iterators.
-  const std::vector<replica_id>& ids() const;
-  /// Returns the running leader with the highest term, if any. It may be paused or cut off.
-  std::optional<replica_id> leader() const;
-  /// Whether the replica is up, even if it is paused. One that has stopped itself goes down when the cluster
-  /// next runs.
-  bool running(replica_id id) const;
   /// Returns what `node::status` would, also why a node has stopped itself. Throws for course replicas.
   node_status status(replica_id id) const;
-  /// Whether the replica is paused.
-  bool paused(replica_id id) const;
-  /// Whether all replicas are running, and have committed their whole logs up to the same index. Nodes that
-  /// have left the cluster do not count.
-  bool has_converged() const;
-  /// Returns the latest configuration in the replica's log.
-  raft::configuration members(replica_id id) const;
-  /// Returns the replica's term. Throws if it is down.
-  term_number term(replica_id id) const;
-  /// Returns the replica's commit index. Throws if it is down.
-  log_index commit_index(replica_id id) const;
   /// Returns the replica's state machine, which is valid until the cluster runs or the replica stops. The
   /// caller must not change it. Throws if the replica is down.
   state_machine& state(replica_id id) const;
   /// Reads a key from the replica's own state; "" if it is missing. Throws if the replica is down, or if
   /// `GET` is not a read of its state machine.
   std::string value(replica_id id, std::string_view key) const;
-  /// Returns the number of inputs that the Raft cores of all replicas have processed.
-  std::uint64_t steps() const;
 
   // ---- verification
 
-  /// Returns the first 100 violations of Raft's invariants so far, as "invariant: details".
-  const std::vector<std::string>& violations() const;
   /// Compares the replicas with each other and the replies with the committed log, checks that the writes of
   /// each node were executed once and in order, and that the state machine is deterministic and its snapshots
   /// are complete. After `restart`, it also checks that the programs agree until a version lets them differ.
   /// Returns all violations since the start, each as one printable line. It is one too if the cluster has had
   /// no time to answer any of its requests. Throws std::runtime_error if the trace file could not be written.
   std::vector<std::string> verify();
-  /// Names the seed, and the trace file or the command that records one, for the message of a failed test.
-  std::string describe_run() const;
   /// Returns the operations on the default state machine, for the linearizability checker. Each of their
   /// keys that `make_state` has set gets a put before all of them.
   history::operations history() const;
 
-  // ---- unstable: the results need testkit/cluster/clients/networked_cluster.hpp, which includes CAF
+  // ---- unstable: the results need headers that include CAF
 
-  /// Returns the replica's Raft core, which is valid until it stops. Throws if it is down.
-  const raft::core& core(replica_id id) const;
   /// Returns the replica's router, which is valid until it stops. Throws if it is down.
   const actors::router& router(replica_id id) const;
-  /// Returns the simulator behind this class, with its hooks, single steps and stalls.
-  networked_cluster& internals();
+  simulation& internals() const override;
 
  private:
-  std::unique_ptr<networked_cluster> cluster_;
+  friend client_cluster& clients_of(test_cluster& cluster);
+
+  std::unique_ptr<client_cluster> cluster_;
 };
 
 } // namespace troupe::testkit

@@ -10,7 +10,7 @@
 #include "app/version.hpp"
 #include "protocol/quote_syntax.hpp"
 #include "testkit/cluster/drills/run_drill.hpp"
-#include "testkit/cluster/simulation/trace_file.hpp"
+#include "testkit/cluster/simulation/cluster_trace.hpp"
 
 #include <filesystem>
 #include <fmt/format.h>

@@ -55,7 +55,7 @@ class actor_run {
                          }}),
         latency_model_({}, plan.scenario->replicas, {plan.seed, latency_stream}), simulator_time_(start_) {
     cluster_.on_send([this](replica_id from, std::string_view bytes) { send(from, bytes); });
-    cluster_.on_log([this](replica_id replica, actors::log_level level, const std::string& text) {
+    cluster_.internals().on_log([this](replica_id replica, actors::log_level level, const std::string& text) {
       if (level <= actors::log_level::info)
         observer_.on_replica_output(replica, cluster_.now() - start_, text);
     });
@@ -75,8 +75,8 @@ class actor_run {
       const auto wake_up = std::max(
           simulator_time_, in_flight_.empty() ? simulation_.next_due()
                                               : std::min(in_flight_.begin()->first, simulation_.next_due()));
-      if (cluster_.next_event_time() <= wake_up)
-        cluster_.step();
+      if (cluster_.internals().loop().next_event_time() <= wake_up)
+        cluster_.internals().loop().step();
       else
         run_once(wake_up);
     }
@@ -87,7 +87,7 @@ class actor_run {
     auto result = make_result(plan_, *plan_.scenario, std::move(stats), simulation_.errors());
     result.hash = hash_.value();
     result.steps = cluster_.steps();
-    cluster_.trace_violations(result.stats.violations);
+    cluster_.internals().trace().violations(result.stats.violations);
     if (recorder_)
       recorder_->end(cluster_.now());
     return result;
@@ -189,7 +189,7 @@ class actor_run {
   }
 
   void finish() {
-    cluster_.compare_replicas();
+    cluster_.internals().compare_replicas();
     simulation_.finish(std::max(simulator_time_, cluster_.now()));
     publish_events();
     for (auto id : cluster_.ids())

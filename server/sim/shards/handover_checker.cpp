@@ -72,7 +72,7 @@ void handover_checker::adopt_log(std::size_t shard, const std::vector<raft::entr
 
 void handover_checker::catch_up() {
   for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
-    const auto& log = shards_[shard]->committed();
+    const auto& log = shards_[shard]->internals().committed();
     // An entry is null only if the check of the step that committed it has failed.
     for (auto& next = ledgers_[shard].applied; next < log.size() && log[next]; ++next)
       apply(shard, *log[next]);

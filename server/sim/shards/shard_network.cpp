@@ -48,15 +48,8 @@ cluster::shard_message shard_network::packet::message() const {
 
 shard_network::shard_network(const shard_list& shards, std::uint64_t seed)
     : shards_(shards), rng_(seed, shard_replay_rng_stream),
-      links_(first_client.value, virtual_network::traffic::streams, {seed, shard_link_rng_stream},
-             [this](replica_id, replica_id, const std::string&, instant arrival) {
-               schedule_delivery(arrival);
-             }) {
-  links_.set_quality({.delay = std::chrono::microseconds(100), .jitter = {}});
-  links_.on_delivery_status([this](replica_id, replica_id, std::string_view, delivery_status status) {
-    if (on_status_)
-      on_status_(*current_, status);
-  });
+      network_(first_client.value, {.can_hold = false, .rng_stream = shard_link_rng_stream}, seed) {
+  network_.links.set_quality({.delay = std::chrono::microseconds(100), .jitter = {}});
 }
 
 void shard_network::send(shard_machine from, cluster::shard_contact sender, cluster::to_shard envelope) {
@@ -78,7 +71,7 @@ void shard_network::send(shard_machine from, cluster::shard_contact sender, clus
   // CLUSTER FORGET FORCE names the shard but no node, to learn which nodes are stopped.
   if (auto& own = *shards_[from.shard];
       !sent.receiver.shard.empty() && sent.receiver.node.empty() && !can_connect(sent))
-    return own.schedule_for(from.node, own.now(), [&own, &sent] {
+    return own.internals().at(from.node).schedule_after({}, [&own, &sent] {
       own.receive(sent.from.node, cluster::shard_unreachable{sent.receiver, "cannot connect"});
     });
   enqueue(sent);
@@ -89,9 +82,9 @@ void shard_network::send(shard_machine from, cluster::shard_contact sender, clus
 shard_network::connection_end::connection_end(shard_network& network, shard_machine node, shard_machine other)
     : self(node), peer(other),
       queue(
-          *network.shards_[self.shard],
+          network.shards_[self.shard]->internals(),
           [this, &network] {
-            return network.links_.quality(endpoint(self.shard), endpoint(peer.shard)).bandwidth;
+            return network.network_.links.quality(endpoint(self.shard), endpoint(peer.shard)).bandwidth;
           },
           [this, &network] { return network.shards_[self.shard]->paused(self.node); }) {}
 
@@ -107,7 +100,7 @@ bool shard_network::is_connected(connection_end& near) {
   const auto is_open = [this](const connection_end& end) {
     const auto& shard = *shards_[end.self.shard];
     return end.state != connection_end::phase::closed && shard.running(end.self.node) &&
-           shard.incarnation(end.self.node) == end.incarnation;
+           shard.internals().at(end.self.node).incarnation() == end.incarnation;
   };
   return is_open(near) && is_open(end_of(near.peer, near.self));
 }
@@ -115,7 +108,7 @@ bool shard_network::is_connected(connection_end& near) {
 void shard_network::open(connection_end& near) {
   close(near);
   for (auto* const end : {&near, &end_of(near.peer, near.self)}) {
-    const auto incarnation = shards_[end->self.shard]->incarnation(end->self.node);
+    const auto incarnation = shards_[end->self.shard]->internals().at(end->self.node).incarnation();
     if (std::exchange(end->incarnation, incarnation) != incarnation)
       end->detector = {};
     end->detector.on_connected();
@@ -164,7 +157,7 @@ void shard_network::enqueue(const packet& sent) {
 /// Tells the other end at once that bytes have arrived. Returns false if they are lost.
 bool shard_network::carry_piece(connection_end& near) {
   if (near.state != connection_end::phase::open ||
-      links_.is_cut(endpoint(near.self.shard), endpoint(near.peer.shard)))
+      network_.links.is_cut(endpoint(near.self.shard), endpoint(near.peer.shard)))
     return false;
   end_of(near.peer, near.self).detector.on_answer();
   return true;
@@ -197,21 +190,26 @@ void shard_network::check(connection_end& near) {
 
 bool shard_network::can_connect(const packet& sent) const {
   const auto from = endpoint(sent.from.shard), to = endpoint(sent.to.shard);
-  return shards_[sent.to.shard]->running(sent.to.node) && !links_.is_cut(from, to) &&
-         !links_.is_cut(to, from) && (!admits_ || admits_(sent));
+  return shards_[sent.to.shard]->running(sent.to.node) && !network_.links.is_cut(from, to) &&
+         !network_.links.is_cut(to, from) && (!admits_ || admits_(sent));
 }
 
 void shard_network::replay(const packet& old) {
   if (admits_ && !admits_(old))
     return;
-  current_ = &old;
   // Without the bytes, because only the send queues apply the bandwidth.
-  links_.send(endpoint(old.from.shard), endpoint(old.to.shard), {}, shards_[old.from.shard]->now());
+  const auto result =
+      network_.send(endpoint(old.from.shard), endpoint(old.to.shard), {}, shards_[old.from.shard]->now());
+  if (on_status_)
+    on_status_(old, result.status);
+  for (const auto arrival : {result.arrival, result.copy_arrival})
+    if (arrival != never)
+      schedule_delivery(old, arrival);
 }
 
-void shard_network::schedule_delivery(instant arrival) {
-  auto& receiver = *shards_[current_->to.shard];
-  receiver.schedule_at(arrival, [&receiver, &sent = *current_] {
+void shard_network::schedule_delivery(const packet& sent, instant arrival) {
+  auto& receiver = *shards_[sent.to.shard];
+  receiver.schedule_at(arrival, [&receiver, &sent] {
     std::string error;
     if (auto message = decode_packet(sent.frame, error))
       receiver.receive(sent.to.node, sent.receiver, {sent.sender, std::move(*message)});

@@ -45,9 +45,9 @@ class shard_network {
 
   /// Has one endpoint for each shard; see `endpoint`. Its cuts and qualities apply to all nodes of that
   /// shard.
-  virtual_network& links() { return links_; }
+  network_links& links() { return network_.links; }
   static replica_id endpoint(std::size_t shard) { return {static_cast<std::uint16_t>(shard)}; }
-  void cut(std::size_t a, std::size_t b) { links_.cut(endpoint(a), endpoint(b)); }
+  void cut(std::size_t a, std::size_t b) { links().cut(endpoint(a), endpoint(b)); }
   /// Makes the open connections of a shard discard all data, in both directions, until a node replaces them.
   void silence(std::size_t shard);
   /// Whether a connection has discarded data, and has not been replaced yet.
@@ -90,11 +90,11 @@ class shard_network {
   void check_every_second(connection_end& near);
   void check(connection_end& near);
   bool can_connect(const packet& sent) const;
-  void schedule_delivery(instant arrival);
+  void schedule_delivery(const packet& sent, instant arrival);
 
   const shard_list& shards_;
   random_source rng_;
-  virtual_network links_;
+  virtual_network network_;
   filter admits_;
   status_hook on_status_;
   double replay_probability_ = 0;
@@ -103,7 +103,6 @@ class shard_network {
   std::map<std::tuple<std::size_t, std::size_t, std::size_t>, std::vector<const packet*>> similar_;
   std::map<std::pair<shard_machine, shard_machine>, connection_end> ends_; ///< by `self` and `peer`
   std::size_t replaced_connections_ = 0;
-  const packet* current_ = nullptr; ///< the one that `links_` is deciding on
 };
 
 /// One line, for the log of a run.

@@ -174,9 +174,9 @@ task run_watched_write(shard_conversation self) {
 std::uint64_t clock_changes(const sharded_cluster& shards) {
   std::uint64_t count = 0;
   for (std::size_t index = 0; index < shards.size(); ++index) {
-    count += shards.shard(index).election_count();
+    count += shards.shard(index).internals().election_count();
     for (const auto id : shards.shard(index).ids())
-      count += shards.shard(index).incarnation(id);
+      count += shards.shard(index).internals().at(id).incarnation();
   }
   return count;
 }
@@ -184,7 +184,7 @@ std::uint64_t clock_changes(const sharded_cluster& shards) {
 /// Log time may stand still under a new leader whose clock lags.
 bool has_only_first_leaders(const sharded_cluster& shards) {
   for (std::size_t index = 0; index < shards.size(); ++index)
-    if (shards.shard(index).election_count() > 1)
+    if (shards.shard(index).internals().election_count() > 1)
       return false;
   return true;
 }

@@ -55,7 +55,7 @@ std::shared_ptr<const restored_backup> sharded_cluster::back_up(std::size_t inde
   std::deque<virtual_disk> directories;
   std::optional<recovery::stored_log> newest;
   for (const auto id : shard(index).ids()) {
-    auto log = recovery::read_log(directories.emplace_back(shard(index).copy_disk(id)),
+    auto log = recovery::read_log(directories.emplace_back(shard(index).copy_disk(id)->copy()),
                                   recovery::if_incomplete::refuse);
     if (!newest || recovery::is_more_recent(log, *newest))
       newest = std::move(log);
@@ -100,7 +100,7 @@ bool sharded_cluster::run_until(const std::function<bool()>& condition, instant 
   while (!condition()) {
     auto next = never;
     for (const auto& any : shards_)
-      next = std::min(next, any->next_event_time());
+      next = std::min(next, any->internals().loop().next_event_time());
     step(std::max(now_, std::min(next, deadline)));
     if (next > deadline)
       return condition();
@@ -159,7 +159,7 @@ std::string sharded_cluster::unrest(std::size_t index) const {
       return fmt::format("has the foreign key {}", item.key());
   const auto& nodes = shard(index);
   const auto has_applied_all = [&](replica_id id) {
-    return nodes.state(id).applied().value == nodes.committed().size();
+    return nodes.state(id).applied().value == nodes.internals().committed().size();
   };
   return nodes.has_converged() && std::ranges::all_of(nodes.ids(), has_applied_all) ? ""
                                                                                     : "has a node that lags";

@@ -216,9 +216,9 @@ class sharded_run {
     auto& shard = shards_.shard(index);
     nodes_[index].count_requests(result_);
     monitor_.count_progress(shard);
-    result_.committed += shard.committed().size();
+    result_.committed += shard.internals().committed().size();
     term_number term;
-    for (const auto& entry : shard.committed())
+    for (const auto& entry : shard.internals().committed())
       term = entry ? entry->term : term;
     result_.terms += term.value;
     result_.cancelled_moves += shards_.handovers().state(index).cancelled_moves;
@@ -238,8 +238,8 @@ class sharded_run {
     result_.elapsed = shards_.now() - actors::virtual_epoch;
     result_.hash = monitor_.hash.value();
     for (std::size_t index = 0; index < nodes_.size(); ++index) { // these hooks do not outlive the shards
-      nodes_[index].on_delivery_status(nullptr);
-      shards_.shard(index).on_log(nullptr);
+      shards_.shard(index).internals().on_delivery_status(nullptr);
+      shards_.shard(index).internals().on_log(nullptr);
     }
     return std::move(result_);
   }

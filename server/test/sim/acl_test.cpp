@@ -94,11 +94,11 @@ TEST_CASE("acl: a node disconnects a user whose deletion arrives in a snapshot")
 
 TEST_CASE_FIXTURE(acl_cluster, "acl: failed logins do not grow the log") {
   run_for(1s);
-  const auto entries = committed().size();
+  const auto entries = internals().committed().size();
   for (const auto node : ids())
     CHECK(call(node, "AUTH app wrong").starts_with("-WRONGPASS"));
   CHECK(call(lagging, "ACL LOG").find("count\r\n:3\r\n") != std::string::npos);
-  CHECK(committed().size() == entries);
+  CHECK(internals().committed().size() == entries);
 }
 
 } // namespace cluster_acl_tests

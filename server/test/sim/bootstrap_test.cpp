@@ -48,8 +48,9 @@ TEST_CASE("initial cluster: founding survives a power loss at every disk operati
     CAPTURE(operation);
     server_fixture cluster(without_delay(listed(3, operation)));
     cluster.crash_in_write(node_a, operation);
-    REQUIRE(cluster.run_until([&] { return cluster.running(node_a) || !cluster.is_alive(node_a); },
-                              cluster.now() + 10s));
+    REQUIRE(
+        cluster.run_until([&] { return cluster.running(node_a) || !cluster.internals().is_alive(node_a); },
+                          cluster.now() + 10s));
     if (cluster.running(node_a))
       break;
     cluster.crash(node_a);
@@ -65,7 +66,7 @@ TEST_CASE("initial cluster: founding survives a lost disk after every step") {
     CAPTURE(steps);
     server_fixture cluster(without_delay(listed(3)));
     for (std::size_t step = 0; step < steps; ++step)
-      cluster.step();
+      cluster.internals().loop().step();
     const bool is_founded = cluster.running_nodes().size() == 3;
     lose_disk(cluster, node_a);
     require_service(cluster);
@@ -77,7 +78,7 @@ TEST_CASE("initial cluster: founding survives a lost disk after every step") {
 TEST_CASE("initial cluster: a removed node with the highest id is stopped whenever it starts") {
   server_fixture cluster(listed(5));
   require_service(cluster);
-  const auto last = cluster.node_of({4});
+  const auto last = cluster.internals().node_of({4});
   cluster.crash(last);
   REQUIRE(cluster.execute({"TROUPE", "REMOVE", cluster.name_of(last)}) == "+OK\r\n");
   cluster.run_for(5s);

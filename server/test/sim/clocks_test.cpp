@@ -44,7 +44,8 @@ class clock_cluster : public server_fixture {
   /// The number of instants at which anything happens. Detects busy loops.
   std::size_t count_wakeups(duration interval) {
     std::size_t count = 0;
-    for (const auto end = now() + interval; next_event_time() <= end; step())
+    for (const auto end = now() + interval; internals().loop().next_event_time() <= end;
+         internals().loop().step())
       ++count;
     return count;
   }

@@ -60,13 +60,13 @@ TEST_CASE("a blocking command takes nothing for a client whose end of input is s
       if (has_blocked)
         cluster.send(worker, next.blocking + "\r\n");
       cluster.run_for(100ms);
-      cluster.stall(node, node_thread::clients);
+      cluster.internals().at(node).stall(node_thread::clients);
       if (!has_blocked)
         cluster.send(worker, next.blocking + "\r\n");
       cluster.sockets().disconnect(worker);
       cluster.call(leader, next.push);
       cluster.run_for(100ms);
-      cluster.end_stall(node, node_thread::clients);
+      cluster.internals().at(node).end_stall(node_thread::clients);
       cluster.run_for(1s);
       CHECK(cluster.call(leader, next.count) == ":1\r\n");
     }
@@ -147,7 +147,7 @@ TEST_CASE_FIXTURE(queue_cluster,
     sockets().disconnect(worker);
   }
   SUBCASE("the client leaves unnoticed") {
-    stall(node, node_thread::clients);
+    internals().at(node).stall(node_thread::clients);
     sockets().disconnect(worker);
     run_for(2s);
     heal();

@@ -84,7 +84,7 @@ TEST_CASE("one broken or flapping link does not depose the leader") {
     failover_fixture cluster;
     const auto id = cluster.others[victim];
     std::size_t pre_votes = 0;
-    cluster.on_message([&](replica_id, replica_id, const peer_message& message) {
+    cluster.internals().on_message([&](replica_id, replica_id, const peer_message& message) {
       pre_votes += std::holds_alternative<pre_vote_request>(message) ? 1 : 0;
     });
     for (int i = 0; i < 40; ++i, cluster.run_for(300ms))
@@ -96,12 +96,12 @@ TEST_CASE("one broken or flapping link does not depose the leader") {
     cluster.run_for(5s);
     CHECK(pre_votes > 2);
     CHECK(cluster.has_first_leader());
-    cluster.on_message(nullptr);
+    cluster.internals().on_message(nullptr);
   }
 }
 
 TEST_CASE_FIXTURE(failover_fixture, "a stalled leader is replaced, but not within the script timeout") {
-  SUBCASE("state machine") { stall(first_leader, testkit::node_thread::router); }
+  SUBCASE("state machine") { internals().at(first_leader).stall(testkit::node_thread::router); }
   SUBCASE("disk") {
     set_storage_latency(first_leader, 30s);
     CHECK(serves_within(20ms));
@@ -117,7 +117,7 @@ TEST_CASE_FIXTURE(failover_fixture, "a stalled leader is replaced, but not withi
 
 TEST_CASE_FIXTURE(failover_fixture, "a longer script timeout raises the stall threshold at once") {
   REQUIRE(call(first_leader, "TROUPE LIMITS max-script-time-ms 12000") == "+OK\r\n");
-  stall(first_leader, testkit::node_thread::router);
+  internals().at(first_leader).stall(testkit::node_thread::router);
   run_for(13s);
   CHECK(has_first_leader());
   run_for(3s);
@@ -127,16 +127,16 @@ TEST_CASE_FIXTURE(failover_fixture, "a longer script timeout raises the stall th
 
 TEST_CASE_FIXTURE(failover_fixture, "leadership settles when all state machines are slow") {
   const auto elections_during_stalls = [this](int stalls) {
-    const auto before = election_count();
+    const auto before = internals().election_count();
     for (int i = 0; i < stalls; ++i) {
       for (const auto id : ids())
-        stall(id, testkit::node_thread::router);
+        internals().at(id).stall(testkit::node_thread::router);
       run_for(13s);
       for (const auto id : ids())
         resume(id);
       run_for(2s);
     }
-    return election_count() - before;
+    return internals().election_count() - before;
   };
   CHECK(elections_during_stalls(4) > 0);
   CHECK(elections_during_stalls(3) == 0);

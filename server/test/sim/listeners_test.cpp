@@ -17,13 +17,13 @@ TEST_CASE("blocking: one XADD costs one retry per node, however many consumers w
     consumers.push_back(cluster.submit(nodes[n % nodes.size()],
                                        fmt::format("XREADGROUP GROUP g c{} COUNT 1 BLOCK 0 STREAMS x >", n)));
   cluster.run_for(11s); // a consumer's seen time is outdated after 10 s
-  const auto before = cluster.committed().size();
+  const auto before = cluster.internals().committed().size();
   cluster.call(leader, "XADD x * f v");
   cluster.run_for(500ms);
   std::size_t bytes = 0;
-  for (const auto& entry : std::span(cluster.committed()).subspan(before))
+  for (const auto& entry : std::span(cluster.internals().committed()).subspan(before))
     bytes += raft::encoded_bytes(entry->payload);
-  CHECK(cluster.committed().size() - before <= 1 + nodes.size());
+  CHECK(cluster.internals().committed().size() - before <= 1 + nodes.size());
   CHECK(bytes < 10'000);
   CHECK(std::ranges::count_if(consumers, [&](auto client) { return !cluster.read(client).empty(); }) == 1);
 }

@@ -13,8 +13,9 @@ class server_caller : public random_caller {
       cluster_.elect(std::chrono::seconds(5));
     add_time_and_clients(cluster_);
     add_faults(cluster_);
+    add_reconfigurations(cluster_.internals());
     add_links(cluster_.network());
-    add_internals(cluster_);
+    add_internals(cluster_.internals());
     add_sockets(cluster_.sockets());
     TROUPE_RANDOM_CALL(cluster_, execute, redis_command(), id(), span());
     TROUPE_RANDOM_CALL(cluster_, reset_peer_connections, id());
@@ -38,8 +39,8 @@ class server_caller : public random_caller {
     TROUPE_RANDOM_CALL(cluster_, may_have_skipped, id(), {number()});
     TROUPE_RANDOM_CALL(cluster_, synced_index, id());
     TROUPE_RANDOM_CALL(cluster_, has_full_membership, );
-    TROUPE_RANDOM_CALL(cluster_, restore_disk, id(), copy_->copy());
-    add("copy_disk", [&] { copy_.emplace(cluster_.copy_disk(id())); });
+    TROUPE_RANDOM_CALL(cluster_, restore_disk, id(), copy_);
+    add("copy_disk", [&] { copy_ = cluster_.copy_disk(id()); });
   }
   std::string finish() { return final_state(cluster_); }
 
@@ -88,7 +89,7 @@ class server_caller : public random_caller {
   }
 
   testkit::server_cluster cluster_;
-  std::optional<testkit::virtual_disk> copy_{rng_};
+  testkit::disk_copy copy_ = std::make_shared<testkit::virtual_disk>(rng_);
   testkit::client_id client_{};
 };
 

@@ -88,7 +88,7 @@ TEST_CASE_FIXTURE(operated_cluster, "forced recovery prefers a later term to a d
   run_for(5s);
   REQUIRE(call(survivor, "SET acknowledged 1") == "+OK\r\n");
   run_for(100ms);
-  auto old_files = copy_disk(deposed), new_files = copy_disk(survivor);
+  auto old_files = copy_disk(deposed)->copy(), new_files = copy_disk(survivor)->copy();
   const auto longer = recovery::read_log(old_files, if_incomplete::refuse);
   const auto later = recovery::read_log(new_files, if_incomplete::refuse);
   REQUIRE(longer.end().index > later.end().index);
@@ -100,7 +100,7 @@ TEST_CASE_FIXTURE(operated_cluster, "the directory of a node that has joined but
   const auto node = follower();
   replace_disk(node);
   REQUIRE(run_until([&] { return running(node); }, now() + 10s));
-  auto files = copy_disk(node);
+  auto files = copy_disk(node)->copy();
   for (const auto policy : {if_incomplete::refuse, if_incomplete::salvage})
     CHECK_THROWS_WITH(recovery::replayed_state(recovery::read_log(files, policy), policy),
                       doctest::Contains("has received no data yet"));

@@ -21,7 +21,7 @@ struct preference_fixture : server_fixture {
   void expect_ok(const std::string& request) { REQUIRE(call(node_a, request) == "+OK\r\n"); }
   void prefer(const std::string& names) { expect_ok("CONFIG SET preferred-leaders \"" + names + '"'); }
   bool leads_within(replica_id node, duration time) {
-    return run_until([&] { return established_leader() == node; }, now() + time);
+    return run_until([&] { return internals().established_leader() == node; }, now() + time);
   }
   void restart(replica_id node, duration downtime = 2s) {
     crash(node);
@@ -40,7 +40,7 @@ struct preference_fixture : server_fixture {
   /// Counts the transfers in the log that no operator has asked for, including those that have failed.
   int transfers() const {
     int count = 0;
-    for (const auto& entry : committed())
+    for (const auto& entry : internals().committed())
       if (const auto payload = cluster::decode_payload(*entry))
         if (const auto* const transfer = std::get_if<cluster::request_transfer>(&payload->operation))
           count += std::holds_alternative<cluster::node_origin>(transfer->origin) ? 1 : 0;
@@ -58,12 +58,14 @@ TEST_CASE_FIXTURE(preference_fixture,
   for (int round = 0; round < 3; ++round) {
     if (round > 0)
       restart(node_c);
-    for (const auto deadline = now() + 1min; established_leader() != node_c;) {
+    for (const auto deadline = now() + 1min; internals().established_leader() != node_c;) {
       REQUIRE(now() < deadline);
       send(client, "INCR n\r\n");
       REQUIRE(await_reply(client) == fmt::format(":{}\r\n", ++count));
       if (transfers() == round) // the next write meets the transfer
-        run_until([&, known = committed().size()] { return committed().size() > known; }, now() + 2s);
+        run_until(
+            [&, known = internals().committed().size()] { return internals().committed().size() > known; },
+            now() + 2s);
     }
   }
   CHECK(transfers() == 3);
@@ -103,7 +105,7 @@ TEST_CASE_FIXTURE(preference_fixture,
                   "preferred leader: after a failed transfer, the next name gets its turn") {
   run_for(15s);
   prefer("typo server-2 server-1");
-  stall(node_c, testkit::node_thread::raft);
+  internals().at(node_c).stall(testkit::node_thread::raft);
   REQUIRE(run_until([this] { return transfers() == 1; }, now() + 2s));
   restart(node_c);
   CHECK(leads_within(node_b, 15s));

@@ -25,11 +25,11 @@ class consistency_fixture : public server_fixture {
     REQUIRE(put("k", "old"));
     set_mode(mode);
     run_for(10ms);
-    on_message([this](replica_id, replica_id, const peer_message& message) {
+    internals().on_message([this](replica_id, replica_id, const peer_message& message) {
       lease_requests += std::holds_alternative<lease_request>(message) ? 1 : 0;
     });
   }
-  ~consistency_fixture() override { on_message(nullptr); }
+  ~consistency_fixture() override { internals().on_message(nullptr); }
 
   void set_mode(const std::string& mode) {
     REQUIRE(call(others.front(), "CONFIG SET read-consistency " + mode) == "+OK\r\n");
@@ -138,7 +138,9 @@ TEST_CASE_FIXTURE(consistency_fixture, "a lease does not survive a pause of its 
   acquire_lease();
   pause(first_leader);
   REQUIRE(call(others.back(), "SET k new") == "+OK\r\n");
-  stall(first_leader, testkit::node_thread::raft); // so that the router does not learn of the election
+  internals()
+      .at(first_leader)
+      .stall(testkit::node_thread::raft); // so that the router does not learn of the election
   isolate({first_leader});
   const auto reader = submit(first_leader, "GET k");
   resume(first_leader);

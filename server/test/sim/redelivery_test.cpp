@@ -96,7 +96,7 @@ TEST_CASE_FIXTURE(queue_fixture,
 
 TEST_CASE_FIXTURE(queue_fixture, "returned elements are counted, and logged at a limited rate") {
   std::vector<std::string> lines;
-  on_log([&](replica_id node, actors::log_level, const std::string& text) {
+  internals().on_log([&](replica_id node, actors::log_level, const std::string& text) {
     if (node == victim && text.starts_with("redeliver-pops"))
       lines.push_back(text);
   });
@@ -110,7 +110,7 @@ TEST_CASE_FIXTURE(queue_fixture, "returned elements are counted, and logged at a
   start(victim);
   run_for(3s);
   CHECK(call(victim, "INFO stats").find("returned_pop_elements:0\r") != std::string::npos);
-  on_log(nullptr);
+  internals().on_log(nullptr);
   REQUIRE(lines.size() == 2);
   CHECK(lines[0].find("returned 1 ") != std::string::npos);
   CHECK(lines[1].find("returned 2 ") != std::string::npos);

@@ -69,7 +69,7 @@ class stale_cluster : public server_fixture {
     REQUIRE_FALSE(ask(revoked.command).starts_with('-'));
     if (cause == staleness::joining)
       wipe(stale_);
-    if (!is_alive(stale_)) {
+    if (!internals().is_alive(stale_)) {
       for (const auto id : running_nodes())
         pause(id);
       start(stale_);
@@ -119,7 +119,7 @@ class stale_cluster : public server_fixture {
     if (cause_ == staleness::partitioned)
       isolate({stale_});
     else if (cause_ == staleness::stalled)
-      stall(stale_, testkit::node_thread::router);
+      internals().at(stale_).stall(testkit::node_thread::router);
     else
       crash(stale_);
   }

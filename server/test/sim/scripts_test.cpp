@@ -32,7 +32,7 @@ struct slow_scripts : server_fixture {
   client_id start_script(replica_id node, const std::string& script) {
     const auto client = submit(node, script);
     run_for(500ms);
-    REQUIRE(is_router_busy(first_leader));
+    REQUIRE(internals().at(first_leader).is_router_busy());
     return client;
   }
 
@@ -86,14 +86,14 @@ TEST_CASE_FIXTURE(server_fixture, "scripts: SCRIPT KILL on a follower asks the l
 }
 
 TEST_CASE_FIXTURE(slow_scripts, "slow scripts: every node answers BUSY, and heartbeats keep the leader") {
-  const auto elections = election_count();
+  const auto elections = internals().election_count();
   const auto started_at = now();
   const auto client = start_script(follower(), two_second_increment);
   for (const auto id : ids())
     CHECK(call(id, "GET n").starts_with("-BUSY"));
   CHECK(await_reply(client) == ":7\r\n");
   CHECK(now() - started_at > 1900ms);
-  CHECK(election_count() == elections);
+  CHECK(internals().election_count() == elections);
   for (const auto id : ids())
     CHECK(call(id, "GET n") == "$1\r\n1\r\n");
 }
@@ -107,7 +107,7 @@ TEST_CASE_FIXTURE(slow_scripts, "slow scripts: a revoked user cannot kill one th
   REQUIRE(call(first_leader, "ACL DELUSER app") == ":1\r\n");
   const auto client = submit(first_leader, two_second_increment);
   run_for(100ms);
-  REQUIRE((is_router_busy(first_leader) && sockets().is_connected(killer)));
+  REQUIRE((internals().at(first_leader).is_router_busy() && sockets().is_connected(killer)));
   send(killer, "SCRIPT KILL\r\n");
   CHECK(await_reply(killer).substr(0, 7) == "-NOPERM");
   CHECK(await_reply(client) == ":7\r\n");
@@ -132,7 +132,7 @@ TEST_CASE_FIXTURE(slow_scripts,
   run_for(200ms);
   REQUIRE(core(successor).role() == raft::role_kind::leader);
   CHECK(call(successor, "INCRBY n 10") == ":10\r\n");
-  CHECK(is_router_busy(first_leader));
+  CHECK(internals().at(first_leader).is_router_busy());
   CHECK(await_reply(client) == ":7\r\n");
   CHECK(get("n") == "11");
 }
@@ -140,7 +140,7 @@ TEST_CASE_FIXTURE(slow_scripts,
 TEST_CASE_FIXTURE(slow_scripts, "slow scripts: a script whose leader crashes meanwhile takes effect once") {
   const auto client = start_script(follower(), two_second_increment);
   crash(first_leader);
-  CHECK_FALSE(is_router_busy(first_leader));
+  CHECK_FALSE(internals().at(first_leader).is_router_busy());
   start(first_leader);
   CHECK(await_reply(client) == ":7\r\n");
   CHECK(get("n") == "1");
@@ -153,7 +153,7 @@ TEST_CASE_FIXTURE(slow_scripts,
   run_for(200ms);
   pause(node);
   run_for(2s);
-  CHECK(is_router_busy(node));
+  CHECK(internals().at(node).is_router_busy());
   resume(node);
   CHECK(await_reply(client) == ":7\r\n");
 }
@@ -164,10 +164,10 @@ TEST_CASE_FIXTURE(slow_scripts, "slow scripts: the scripts of two nodes end inde
   run_for(200ms);
   CHECK(call(first_leader, two_second_increment) == ":7\r\n");
   const auto killed = start_script(first_leader, endless_increment);
-  REQUIRE(is_router_busy(reader));
+  REQUIRE(internals().at(reader).is_router_busy());
   CHECK(call(reader, "SCRIPT KILL") == "+OK\r\n"); // a node's own script comes first
   CHECK(await_reply(endless).starts_with("-ERR Script killed"));
-  CHECK(is_router_busy(first_leader));
+  CHECK(internals().at(first_leader).is_router_busy());
   CHECK(await_reply(killed).find("max-script-time-ms") != std::string::npos);
   CHECK(get("n") == "1");
 }

@@ -15,14 +15,14 @@ class server_fixture : public testkit::server_cluster {
  public:
   explicit server_fixture(const testkit::server_cluster_options& options = {}) : server_cluster(options) {
     network().set_client_quality({.delay = {}, .jitter = {}});
-    on_log([this](replica_id, actors::log_level level, const std::string& text) {
+    internals().on_log([this](replica_id, actors::log_level level, const std::string& text) {
       if (level == actors::log_level::warning)
         warnings += text + '\n';
     });
   }
   ~server_fixture() override {
     CHECK(verify() == std::vector<std::string>{});
-    on_log(nullptr);
+    internals().on_log(nullptr);
   }
 
   client_id connect(replica_id node = node_a) { return sockets().connect(node); }

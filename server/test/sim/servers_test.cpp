@@ -60,11 +60,11 @@ bool is_unavailable(const std::string& reply) {
 TEST_CASE("RedisRaft 13: a write through any node is applied once and appends one entry") {
   three_node_cluster cluster;
   for (const auto id : {node_a, node_b, node_c}) {
-    const auto before = cluster.committed().size();
+    const auto before = cluster.internals().committed().size();
     CHECK(cluster.call(id, fmt::format("RPUSH list{} x", id.value)) == ":1\r\n");
     cluster.run_for(5s);
     CHECK(cluster.call(id, fmt::format("LLEN list{}", id.value)) == ":1\r\n");
-    CHECK(cluster.committed().size() == before + 1);
+    CHECK(cluster.internals().committed().size() == before + 1);
   }
 }
 
@@ -136,7 +136,7 @@ TEST_CASE("RedisRaft 21: a healthy cluster never reports a missing leader") {
     REQUIRE(cluster.await_reply(client) == fmt::format(":{}\r\n", n));
     cluster.run_for(50ms);
   }
-  CHECK(cluster.election_count() == 1);
+  CHECK(cluster.internals().election_count() == 1);
 }
 
 TEST_CASE("RedisRaft 23: a write rejected with CLUSTERDOWN is never applied") {
@@ -238,12 +238,12 @@ TEST_CASE("a restarted node recomputes its checksum") {
 TEST_CASE("a node that has lost data rejoins under a new id") {
   three_node_cluster cluster;
   const auto victim = cluster.follower();
-  auto older = cluster.copy_disk(victim);
+  const auto older = cluster.copy_disk(victim);
   CHECK(cluster.call(victim, "SET k v") == "+OK\r\n");
   cluster.run_for(1s);
   cluster.shut_down(victim);
   SUBCASE("the end of its log is zeroed") { cluster.zero_log_tail(victim); }
-  SUBCASE("its directory is rolled back") { cluster.restore_disk(victim, std::move(older)); }
+  SUBCASE("its directory is rolled back") { cluster.restore_disk(victim, older); }
   cluster.start(victim);
   CHECK(
       cluster.run_until([&] { return cluster.member_of(victim) != victim && cluster.has_full_membership(); },
@@ -286,14 +286,14 @@ TEST_CASE("BLPOP delivers each job once across nodes and leader changes") {
 
 TEST_CASE("BRPOP on an empty list times out without appending to the log") {
   three_node_cluster cluster;
-  const auto before = cluster.committed().size();
+  const auto before = cluster.internals().committed().size();
   const auto client = cluster.connect(cluster.follower());
   const auto start_time = cluster.now();
   cluster.send(client, "BRPOP jobs 0.7\r\n");
   CHECK(cluster.await_reply(client) == "*-1\r\n");
   CHECK(cluster.now() - start_time >= 700ms);
   CHECK(cluster.now() - start_time < 750ms);
-  CHECK(cluster.committed().size() == before);
+  CHECK(cluster.internals().committed().size() == before);
 }
 
 TEST_CASE("published messages reach subscribers on all nodes in the same order") {

@@ -20,7 +20,7 @@ struct watched_move : shards_fixture {
     REQUIRE(move(source, target) == ok);
     if (!needs_snapshot)
       return;
-    const log_index released{nodes.committed().size()};
+    const log_index released{nodes.internals().committed().size()};
     for (int i = 0; i < 40; ++i) // the leader keeps some of its log behind a snapshot
       REQUIRE(call(source, "SET {c}k " + std::string(2'000, 'v')) == ok);
     REQUIRE(call(source, "SAVE") == ok);

@@ -54,7 +54,7 @@ std::size_t shards_fixture::start_shard(std::size_t replicas, testkit::server_se
 // ---- nodes
 
 shard_machine shards_fixture::leader(std::size_t index) {
-  await([&] { return shard(index).established_leader().has_value(); });
+  await([&] { return shard(index).internals().established_leader().has_value(); });
   return {index, shard(index).leader().value()};
 }
 

@@ -229,10 +229,10 @@ TEST_CASE_FIXTURE(shards_fixture, "shards: a write that reaches the log after th
   SUBCASE("a script") { write = fmt::format("EVAL \"{}\" 1 {{b}}n", incr_script); }
   REQUIRE(call(source, "SET {b}n 1") == ok);
   const auto slow = follower(source);
-  shard(source).stall(slow.node, testkit::node_thread::raft); // with the actor that forwards
+  shard(source).internals().at(slow.node).stall(testkit::node_thread::raft); // with the actor that forwards
   const auto writer = submit(slow, write);
   hold(move_stage::complete);
-  shard(source).end_stall(slow.node, testkit::node_thread::raft);
+  shard(source).internals().at(slow.node).end_stall(testkit::node_thread::raft);
   run_for(100ms);
   CHECK(read(writer) == "");
   proceed();

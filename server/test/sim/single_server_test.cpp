@@ -21,9 +21,9 @@ void crash_with_expiring_key_in_snapshot(server_fixture& server) {
   server.send(client, "SET a 1 PX 500\r\n");
   server.run_for(100ms);
   REQUIRE(server.read(client) == "+OK\r\n");
-  const auto written = server.committed().size();
+  const auto written = server.internals().committed().size();
   server.crash(node_a);
-  REQUIRE(server.stored(node_a).snapshot_index().value == written);
+  REQUIRE(server.internals().at(node_a).storage.durable.load().snapshot_index().value == written);
 }
 
 } // namespace
@@ -33,9 +33,9 @@ TEST_CASE("virtual server: a key restored from a snapshot is actively expired") 
   crash_with_expiring_key_in_snapshot(server);
   server.start_all();
   server.run_for(100ms);
-  const auto before = server.committed().size();
+  const auto before = server.internals().committed().size();
   server.run_for(2s); // no client traffic
-  CHECK(server.committed().size() > before);
+  CHECK(server.internals().committed().size() > before);
 }
 
 TEST_CASE("virtual server: INFO does not depend on the simulator's process") {
@@ -94,7 +94,7 @@ TEST_CASE("virtual server: pipelined writes share an entry, and the reads betwee
   CHECK(cluster.read(client) == ":1\r\n$1\r\n1\r\n"
                                 "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
                                 ":2\r\n$1\r\n2\r\n:3\r\n");
-  CHECK(std::ranges::any_of(cluster.committed(), [](const raft::entry_ptr& entry) {
+  CHECK(std::ranges::any_of(cluster.internals().committed(), [](const raft::entry_ptr& entry) {
     return troupe::cluster::decode_writes(*entry).size() == 3;
   }));
 }

@@ -143,7 +143,7 @@ TEST_CASE_FIXTURE(slow_leader_fixture, "slow leader: if each leader is slow, lea
 TEST_CASE_FIXTURE(slow_leader_fixture,
                   "slow leader: a preferred one is tried ever more rarely, until it is well") {
   REQUIRE(call(other, "CONFIG SET preferred-leaders " + name_of(first_leader)) == "+OK\r\n");
-  const auto leads = [this] { return established_leader() == first_leader; };
+  const auto leads = [this] { return internals().established_leader() == first_leader; };
   for (const auto& [pause, penalty] : {std::pair(0min, 2min), {0min, 4min}, {61min, 2min}}) {
     run_for(pause);
     begin_slow_snapshot(first_leader);

@@ -342,13 +342,13 @@ TEST_CASE_FIXTURE(slow_fixture,
     limit_all(rate / 10);
     seconds = 8;
   }
-  const auto elections = election_count();
+  const auto elections = internals().election_count();
   const auto began = now();
   const auto client = write_large(origin, seconds);
   CHECK(await_reply(client, 36s).starts_with("-TIMEOUT"));
   run_until(began + 45s); // the frame would still be under way
   CHECK(read(client).empty());
-  CHECK(election_count() <= elections + 2);
+  CHECK(internals().election_count() <= elections + 2);
   check_all_take_writes();
 }
 
@@ -426,11 +426,11 @@ TEST_CASE_FIXTURE(server_fixture, "slow links: a snapshot reaches the only follo
   start(lagging);
   run_for(2s);
   crash(other);
-  const auto elections = election_count();
+  const auto elections = internals().election_count();
   CHECK(run_until([&] { return state(lagging).applied() >= missed; }, now() + 8s));
   CHECK(call(head, "SET k new") == ok);
   CHECK(may_have_skipped(lagging, missed));
-  CHECK(election_count() == elections);
+  CHECK(internals().election_count() == elections);
 }
 
 // ---- between shards

@@ -20,7 +20,7 @@ struct picky_verifier final : raft::snapshot_reader {
 
 struct picky_cluster : server_fixture {
   picky_cluster() : server_fixture({.server = {.make_snapshot_verifier = picky_verifier::make}}) {
-    on_log([this](replica_id, actors::log_level level, const std::string& text) {
+    internals().on_log([this](replica_id, actors::log_level level, const std::string& text) {
       errors += level == actors::log_level::error && text.find("a poisoned key") != text.npos ? 1 : 0;
     });
     elect();
@@ -46,7 +46,7 @@ TEST_CASE_FIXTURE(picky_cluster,
   CHECK(reports_failure(node_a));
   CHECK(reports_failure(node_b));
   CHECK(errors == 1);
-  const auto kept = copy_disk(node_a).list();
+  const auto kept = copy_disk(node_a)->copy().list();
   CHECK(std::ranges::count_if(kept, disk::is_staged_snapshot) == 1); // the rejected one
   CHECK(std::ranges::any_of(kept, [&](const std::string& name) {
     const auto last = disk::snapshot_position(name);
@@ -60,7 +60,7 @@ TEST_CASE_FIXTURE(picky_cluster,
   CHECK(errors < 25);
   for (const auto id : ids())
     crash(id);
-  const auto files = copy_disk(node_a).list();
+  const auto files = copy_disk(node_a)->copy().list();
   CHECK(std::ranges::count_if(files, disk::is_staged_snapshot) <= 1);
   start_all();
   elect();

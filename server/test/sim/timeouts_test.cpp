@@ -25,7 +25,7 @@ class timeout_fixture : public server_fixture {
   /// Checks that every node serves reads during a stream of writes and after an idle period, with no
   /// election.
   void check_stable_service() {
-    const auto elections = election_count();
+    const auto elections = internals().election_count();
     for (const auto id : running_nodes()) {
       REQUIRE(call(id, "SET k v") == "+OK\r\n");
       const auto writer = submit(id, "INCR n");
@@ -37,7 +37,7 @@ class timeout_fixture : public server_fixture {
       run_for(25s);
       CHECK(read(writer).find('-') == std::string::npos);
     }
-    CHECK(election_count() == elections);
+    CHECK(internals().election_count() == elections);
   }
   void check_fast_failover() {
     crash(elect());
@@ -88,14 +88,14 @@ TEST_CASE("the cluster stays available when round trips exceed the election time
     cluster.network().set_quality({.delay = 0s, .jitter = 1s});
     cluster.crash(cluster.elect());
     cluster.run_for(60s);
-    const auto elections = cluster.election_count();
+    const auto elections = cluster.internals().election_count();
     for (int count = 1; count <= 10; ++count, cluster.run_for(5s)) {
       const auto nodes = cluster.running_nodes();
       const auto value = std::to_string(count);
       CHECK(cluster.call(nodes.at(count % 2 == 0 ? 0 : 1), "INCR n") == ':' + value + "\r\n");
       CHECK(cluster.call(nodes.at(count % 2 == 0 ? 1 : 0), "GET n").ends_with('\n' + value + "\r\n"));
     }
-    CHECK(cluster.election_count() <= elections + 2); // a run of long delays can cause one
+    CHECK(cluster.internals().election_count() <= elections + 2); // a run of long delays can cause one
   }
 }
 
@@ -194,7 +194,7 @@ TEST_CASE("latency that comes and goes is logged in a few lines") {
   timeout_fixture cluster({.replicas = 1});
   const auto node = cluster.elect();
   const auto lines = std::make_shared<std::vector<std::string>>();
-  cluster.on_log([lines](replica_id, actors::log_level, const std::string& text) {
+  cluster.internals().on_log([lines](replica_id, actors::log_level, const std::string& text) {
     if (text.find("latency") != std::string::npos)
       lines->push_back(text);
   });

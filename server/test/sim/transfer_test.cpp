@@ -26,12 +26,12 @@ struct transfer_fixture : server_fixture {
       REQUIRE(call(node, "SAVE") == "+OK\r\n");
     run_for(2s);
     network().set_quality({.delay = 100ms});
-    on_message([this](replica_id, replica_id, const peer_message& message) {
+    internals().on_message([this](replica_id, replica_id, const peer_message& message) {
       if (const auto* const chunk = std::get_if<snapshot_chunk>(&message))
         sent_bytes += chunk->data.size();
     });
   }
-  ~transfer_fixture() override { on_message(nullptr); }
+  ~transfer_fixture() override { internals().on_message(nullptr); }
 
   void start_until_half_is_sent() {
     start(lagging);

@@ -86,7 +86,7 @@ TEST_CASE("replies: a snapshot that is reported as saved survives a crash") {
       cluster.run_for(10ms);
     }
     cluster.crash(node);
-    CHECK(cluster.stored(node).snapshot_index() >= applied);
+    CHECK(cluster.internals().at(node).storage.durable.load().snapshot_index() >= applied);
     cluster.start(node);
   }
 }
@@ -96,10 +96,10 @@ TEST_CASE_FIXTURE(observed_cluster, "replies: SAVE does not settle for a snapsho
   set_storage_latency(node, 400ms);
   REQUIRE(call(node, "BGSAVE").starts_with('+'));
   REQUIRE(call(node, "SET k v") == "+OK\r\n");
-  REQUIRE(stored(node).snapshot_index() == log_index{});
+  REQUIRE(internals().at(node).storage.durable.load().snapshot_index() == log_index{});
   const auto applied = state(node).applied();
   CHECK(call(node, "SAVE") == "+OK\r\n");
-  CHECK(stored(node).snapshot_index() >= applied);
+  CHECK(internals().at(node).storage.durable.load().snapshot_index() >= applied);
 }
 
 TEST_CASE("replies: SAVE fails if the disk fills just before the snapshot is durable") {

@@ -1,6 +1,6 @@
 #include "test/support/random_calls.hpp"
-#include "testkit/cluster/clients/networked_cluster.hpp"
 #include "testkit/cluster/machine_chaos.hpp"
+#include "testkit/cluster/test_cluster.hpp"
 
 namespace troupe::test::misuse_test {
 
@@ -17,6 +17,7 @@ class replica_caller : public random_caller {
       cluster_.elect(3s);
     add_time_and_clients(cluster_);
     add_faults(cluster_);
+    add_reconfigurations(cluster_);
     add_links(cluster_.network());
     add_internals(cluster_.internals());
     TROUPE_RANDOM_CALL(cluster_, execute, any_command(), span());
@@ -78,7 +79,7 @@ class replica_caller : public random_caller {
 /// A cluster that must still work at the end of the test.
 struct misused_cluster : test_cluster {
   using test_cluster::test_cluster;
-  ~misused_cluster() {
+  ~misused_cluster() override {
     start_all();
     CHECK(put("k", "v"));
     CHECK(verify() == std::vector<std::string>());

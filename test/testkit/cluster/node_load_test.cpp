@@ -1,6 +1,6 @@
 // A cluster of nodes serves or refuses any load, and its snapshots, backups and reads go on meanwhile.
 
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 
 namespace troupe::test::node_load_test {
@@ -15,7 +15,7 @@ struct busy_nodes : testkit::cluster_fixture<3> {
     elect();
     run_for(1s);
   }
-  ~busy_nodes() {
+  ~busy_nodes() override {
     slow_down_all({});
     run_for(20s);
   }
@@ -169,7 +169,7 @@ TEST_CASE("load: disks of the documented size survive it, and a follower that ha
     cluster.shrink_disk(id, 24);
   cluster.slow_down_all({.apply = 20ms, .save_part = 2ms});
   SUBCASE("all work") {}
-  SUBCASE("one hangs") { cluster.internals().stall(hung, testkit::node_thread::router); }
+  SUBCASE("one hangs") { cluster.internals().at(hung).stall(testkit::node_thread::router); }
   cluster.offer(first, 10ms, 20s, 500);
   cluster.run_for(20s);
   CHECK(cluster.count(outcome::ok) > 600);

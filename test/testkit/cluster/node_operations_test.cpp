@@ -239,7 +239,7 @@ TEST_CASE("node operations: a backup in parts stops no write, and survives a fai
       cluster.put(std::to_string(key % 300), std::string(20'000, 'y'));
     cluster.heal();
     cluster.resume(at);
-    cluster.internals().stall(at, testkit::node_thread::router);
+    cluster.internals().at(at).stall(testkit::node_thread::router);
     cluster.run_for(10s);
     cluster.resume(at);
     is_restarted = true;
@@ -552,9 +552,9 @@ TEST_CASE("node operations: the job of a deposed leader has no effect, in 1,000 
       cluster.resume(victim);
     }
     cluster.run_for(2s);
-    for (const auto& entry : cluster.internals().executed_log())
+    for (const auto& entry : testkit::nodes_of(cluster).executed_log())
       if (const auto write = decode_request(*entry))
-        if (const auto& job = *cluster.internals().find_request(write->id.mid); job.reply) {
+        if (const auto& job = *testkit::nodes_of(cluster).find_request(write->id.mid); job.reply) {
           const bool is_added =
               decode_reply<journal, add_as_leader>(job.command, testkit::reply_of(job).value()).value() ==
               job_result::added;

@@ -1,6 +1,6 @@
 // The time that a node's reads get.
 
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 
 namespace troupe::test::node_read_time_test {

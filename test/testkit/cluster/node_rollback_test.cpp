@@ -15,7 +15,7 @@ constexpr std::string_view older_copy = "lacks entries that this node had acknow
 TEST_CASE_FIXTURE(queues, "rollback: a member that has seen a peer store more gives it no vote") {
   const auto leader = elect(), copied = follower(0), witness = follower(1);
   auto& nodes = testkit::nodes_of(*this);
-  auto copy = nodes.copy_disk(copied);
+  const auto copy = nodes.copy_disk(copied);
   execute({"PUSH", "job"});
   SUBCASE("the witness stops cleanly") {
     run_for(400ms);
@@ -28,7 +28,7 @@ TEST_CASE_FIXTURE(queues, "rollback: a member that has seen a peer store more gi
   REQUIRE(execute_at(leader, {"PUSH", "job"}) == "2");
   crash(leader);
   crash(copied);
-  nodes.restore_disk(copied, std::move(copy));
+  nodes.restore_disk(copied, copy);
   start(witness);
   for (int attempt = 0; attempt < 2; ++attempt) {
     start(copied);
@@ -47,14 +47,14 @@ TEST_CASE_FIXTURE(queues, "rollback: a member that has seen a peer store more gi
 TEST_CASE_FIXTURE(queues, "rollback: a majority of copies stops, and the witness has every write") {
   const auto witness = elect();
   auto& nodes = testkit::nodes_of(*this);
-  std::map<replica_id, testkit::virtual_disk> copies;
+  std::map<replica_id, testkit::disk_copy> copies;
   for (const auto id : {follower(0), follower(1)})
     copies.emplace(id, nodes.copy_disk(id));
   execute({"PUSH", "job"});
   run_for(2s);
   for (auto& [id, copy] : copies) {
     crash(id);
-    nodes.restore_disk(id, std::move(copy));
+    nodes.restore_disk(id, copy);
   }
   run_for(5s);
   start_all();
@@ -85,7 +85,7 @@ TEST_CASE_FIXTURE(queues, "rollback: a member whose uncommitted entries are repl
 TEST_CASE_FIXTURE(queues, "status: a lone survivor does not say that it reaches the leader again") {
   const auto leader = elect(), first = follower(0), survivor = follower(1);
   std::string lines;
-  testkit::nodes_of(*this).on_log(
+  testkit::nodes_of(*this).internals().on_log(
       [&](replica_id id, auto, const std::string& line) { lines += id == survivor ? line + '\n' : ""; });
   crash(first);
   run_for(1s);

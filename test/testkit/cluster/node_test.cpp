@@ -138,7 +138,7 @@ TEST_CASE("nodes: writes that the leader refuses as busy complete in order") {
 TEST_CASE_FIXTURE(nodes,
                   "nodes: a leader whose state machine hangs is replaced, and its own write waits for it") {
   const auto first = elect();
-  internals().stall(first, testkit::node_thread::router);
+  internals().at(first).stall(testkit::node_thread::router);
   run_for(10s);
   CHECK(leader() == first);
   const auto& write = append_at(first, "x");

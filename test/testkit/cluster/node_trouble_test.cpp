@@ -2,7 +2,7 @@
 
 #include "actors/node/supervisor/health_monitor.hpp"
 #include "actors/node/supervisor/log_clock.hpp"
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 
 namespace troupe::test::node_trouble_test {
@@ -73,7 +73,7 @@ struct nodes : testkit::cluster_fixture<3> {
     return std::stoll(write.reply.value().value.value()) - true_wall_time().ms;
   }
   /// So that the final checks see equal states.
-  ~nodes() {
+  ~nodes() override {
     slow_down_all({});
     run_for(1h / 60);
   }

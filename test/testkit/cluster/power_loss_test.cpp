@@ -1,7 +1,7 @@
 // The storage-related pitfalls of docs/internals/pitfalls.md, tested with simulated power loss.
 
 #include "test/testkit/cluster/virtual_fixture.hpp"
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 // What the library guarantees to a custom state machine, and how it finds a faulty one.
 
 #include "protocol/small_state_machine.hpp"
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 #include "testkit/cluster/machine_chaos.hpp"
 
 #include <doctest/doctest.h>
@@ -369,7 +369,7 @@ TEST_CASE("state machine: log time advances with virtual time, on all replicas a
       }
       cluster.run_for(10s);
       for (const auto id : cluster.ids())
-        CHECK(cluster.internals().state(id).read({"READ"}, {}) ==
+        CHECK(testkit::clients_of(cluster).state(id).read({"READ"}, {}) ==
               std::to_string(cluster.core(id).last_timestamp().ms));
       CHECK(std::abs(time_of(cluster, "READ") - cluster.true_wall_time().ms) <= 1);
       const auto third = time_of(cluster, "TIME");
@@ -401,7 +401,7 @@ TEST_CASE("state machine: log time does not go back under a leader that got it f
   cluster.transfer_leadership(leader, late);
   cluster.run_for(1s);
   REQUIRE(cluster.leader() == late);
-  CHECK(cluster.internals().state(late).read({"READ"}, {}) >= std::to_string(last));
+  CHECK(testkit::clients_of(cluster).state(late).read({"READ"}, {}) >= std::to_string(last));
   CHECK(time_of(cluster, "READ") - last == doctest::Approx(7'000).epsilon(0.01));
   CHECK(time_of(cluster, "TIME") - last == doctest::Approx(7'000).epsilon(0.01)); // nor does it stand still
   CHECK(cluster.verify() == no_violations);
@@ -452,7 +452,8 @@ TEST_CASE("state machine: a retried write gets its large reply, also after a res
   REQUIRE_FALSE(cluster.request(swap).replied_at);
   for (const auto id : cluster.ids())
     if (id != origin) {
-      REQUIRE(cluster.core(id).log().last_index() == cluster.internals().stored(id).snapshot_index() + 2);
+      REQUIRE(cluster.core(id).log().last_index() ==
+              cluster.internals().at(id).storage.durable.load().snapshot_index() + 2);
       cluster.crash(id);
       cluster.start(id);
     }

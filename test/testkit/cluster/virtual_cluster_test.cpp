@@ -31,8 +31,8 @@ TEST_CASE("virtual cluster: a write eventually reaches every replica") {
   CHECK(fixture.value(leader, "key") == "value");
   fixture.cluster.run_until(fixture.cluster.now() + 1s);
   for (auto id : fixture.cluster.ids())
-    CHECK(fixture.cluster.value(id, "key") == "value");
-  fixture.cluster.compare_replicas();
+    CHECK(fixture.local_value(id, "key") == "value");
+  fixture.cluster.internals().compare_replicas();
   CHECK(fixture.cluster.violations().empty());
 }
 
@@ -71,8 +71,8 @@ TEST_CASE("virtual cluster: only the majority side of a partition serves request
   CHECK(fixture.value(old_leader, "key") != "old");
   fixture.heal();
   fixture.cluster.run_until(fixture.cluster.now() + 4s);
-  CHECK(fixture.cluster.value(old_leader, "key") == "new");
-  fixture.cluster.compare_replicas();
+  CHECK(fixture.local_value(old_leader, "key") == "new");
+  fixture.cluster.internals().compare_replicas();
   CHECK(fixture.cluster.violations().empty());
 }
 
@@ -94,7 +94,7 @@ TEST_CASE("virtual cluster: a paused leader is replaced and serves no stale read
     const auto& reply = fixture.replies.find(mid)->second;
     CHECK((reply.kind != json::message_kind::ok || reply.value == "new"));
     fixture.cluster.run_until(fixture.cluster.now() + 2s);
-    CHECK(fixture.cluster.value(old_leader, "key") == "new");
+    CHECK(fixture.local_value(old_leader, "key") == "new");
     CHECK(fixture.cluster.violations().empty());
   }
 }
@@ -110,7 +110,7 @@ TEST_CASE("virtual cluster: a restarted replica recovers its state and catches u
   fixture.cluster.start(other);
   CHECK(fixture.cluster.core(other).term() == term);
   fixture.cluster.run_until(fixture.cluster.now() + 2s);
-  CHECK(fixture.cluster.value(other, "second") == "2");
+  CHECK(fixture.local_value(other, "second") == "2");
   CHECK(fixture.cluster.violations().empty());
 }
 
@@ -198,7 +198,7 @@ TEST_CASE("virtual cluster: acknowledged writes survive a crash between any two 
   for (std::size_t steps = 1; steps <= 12; ++steps) {
     virtual_fixture fixture(1);
     const auto replica = fixture.elect();
-    fixture.cluster.after_steps(replica, steps, [&] { fixture.cluster.crash(replica); });
+    fixture.cluster.internals().at(replica).after_steps(steps, [&] { fixture.cluster.crash(replica); });
     const bool ok = fixture.put_ok(replica, "key", "value");
     fixture.cluster.crash(replica);
     fixture.cluster.start(replica);
@@ -250,8 +250,9 @@ TEST_CASE("virtual cluster: a deferred crash does not affect the next incarnatio
   fixture.cluster.crash_in_write(replica, 1);
   fixture.put(replica, "key", "value");
   // Stop after the power loss, but before the deferred crash runs.
-  fixture.cluster.run_until([&] { return fixture.cluster.next_event_time() == fixture.cluster.now(); },
-                            fixture.cluster.now() + 1s);
+  fixture.cluster.run_until(
+      [&] { return fixture.cluster.internals().loop().next_event_time() == fixture.cluster.now(); },
+      fixture.cluster.now() + 1s);
   fixture.cluster.crash(replica);
   fixture.cluster.start(replica);
   fixture.cluster.run_until(fixture.cluster.now() + 1s);
@@ -268,10 +269,10 @@ TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
     for (int i = 0; i < 40; ++i)
       REQUIRE(fixture.put_ok(replica, "key", std::string(200, static_cast<char>('a' + i % 26))));
     fixture.cluster.crash(replica);
-    const auto incarnation = fixture.cluster.incarnation(replica);
+    const auto incarnation = fixture.cluster.internals().at(replica).incarnation();
     fixture.cluster.flip_bit(replica, number * 7919);
     fixture.cluster.start(replica);
-    detected += fixture.cluster.incarnation(replica) - incarnation > 1 ? 1 : 0;
+    detected += fixture.cluster.internals().at(replica).incarnation() - incarnation > 1 ? 1 : 0;
     CHECK(fixture.value(fixture.elect(), "key") == std::string(200, static_cast<char>('a' + 39 % 26)));
     CHECK(fixture.cluster.violations().empty());
   }
@@ -281,7 +282,7 @@ TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
 TEST_CASE("virtual cluster: the leader warns once of each follower that has lost its log, by name") {
   testkit::course_cluster cluster({{.replicas = 5}});
   std::vector<std::string> warnings;
-  cluster.on_log([&](replica_id, actors::log_level level, const std::string& text) {
+  cluster.internals().on_log([&](replica_id, actors::log_level level, const std::string& text) {
     if (level == actors::log_level::warning && text.find("leave it stopped") != std::string::npos)
       warnings.push_back(text.substr(0, text.find(" has lost")));
   });

@@ -61,6 +61,10 @@ struct virtual_fixture {
       return "?";
     return replies.find(mid)->second.value.value_or("?");
   }
+  /// Reads a key from the replica's own state.
+  std::string local_value(replica_id id, const std::string& key) const {
+    return cluster.state(id).read({"GET", key}, {});
+  }
 
   testkit::replica_cluster cluster;
   std::multimap<std::string, json::envelope> replies; ///< by MID

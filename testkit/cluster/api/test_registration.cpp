@@ -5,7 +5,7 @@
 #include "protocol/typed/print.hpp"
 #include "testkit/cluster/api/current_test.hpp"
 #include "testkit/cluster/api/stop_signals.hpp"
-#include "testkit/cluster/simulation/virtual_cluster.hpp"
+#include "testkit/cluster/simulation/cluster_trace.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -97,10 +97,10 @@ void write_details(test_registration& entry, std::string_view signal) {
   const auto fields = cmd && cmd->size() > 1 ? typed::print((*cmd)[1]) : std::nullopt;
   if (fields && !entry.crash_text.empty())
     write_error({"  the command's fields: ", *fields, "\n"});
-  if (auto* const recorder = entry.cluster.recorder()) {
+  if (auto* const recorder = entry.trace.recorder()) {
     recorder->write_unfinished();
-    recorder->record_violation("", fmt::to_string(text) + fields.value_or(""), entry.cluster.now());
-    recorder->end(entry.cluster.now());
+    recorder->record_violation("", fmt::to_string(text) + fields.value_or(""), entry.trace.now());
+    recorder->end(entry.trace.now());
   }
   ::alarm(earlier_alarm);
   ::sigaction(SIGALRM, &earlier_action, nullptr);
@@ -179,7 +179,7 @@ std::thread start_without_signals(const std::function<void()>& body) {
 
 } // namespace
 
-test_registration::test_registration(virtual_cluster& owner) : cluster(owner) {
+test_registration::test_registration(cluster_trace& owner) : trace(owner) {
   const std::lock_guard lock(registry().mutex);
   registry().clusters.push_back(this);
 }
@@ -215,7 +215,7 @@ void test_registration::report_crashes(std::string run) {
 }
 
 void trace_test_failure(const std::string& text) {
-  for_own_clusters([&](test_registration& entry) { entry.cluster.trace_violations({text}); });
+  for_own_clusters([&](test_registration& entry) { entry.trace.violations({text}); });
 }
 
 } // namespace troupe::testkit

@@ -8,12 +8,12 @@
 
 namespace troupe::testkit {
 
-class virtual_cluster;
+class cluster_trace;
 
 /// Lets the failures of a test find a cluster while it exists: failed checks, crashes and hangs.
 class test_registration {
  public:
-  explicit test_registration(virtual_cluster& owner);
+  explicit test_registration(cluster_trace& owner);
   ~test_registration();
   test_registration(const test_registration&) = delete;
   test_registration& operator=(const test_registration&) = delete;
@@ -24,7 +24,7 @@ class test_registration {
   /// cluster has existed for ten seconds. Call it at most once.
   void report_crashes(std::string run);
 
-  virtual_cluster& cluster;
+  cluster_trace& trace;
   const std::thread::id thread = std::this_thread::get_id();
   std::string crash_text; ///< formatted in advance, because the heap may be corrupt; empty: no report
   const pid_t kernel_thread = ::gettid();

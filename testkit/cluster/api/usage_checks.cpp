@@ -73,4 +73,18 @@ void check_raft_options(const raft::options& options) {
   check_usage(options.entry_size != nullptr, "entry_size is null", option);
 }
 
+void check_router_options(const actors::router_options& options) {
+  check_duration("leader_contact_timeout", options.leader_contact_timeout, {}, max_delay, "option router");
+  check_usage(options.snapshot_chunk_bytes > 0, "snapshot_chunk_bytes is 0", "option router");
+}
+
+state_machine_factory checked_factory(state_machine_factory make_state, call_name call) {
+  check_usage(make_state != nullptr, "the function is empty", call);
+  return [make = std::move(make_state), call] {
+    auto state = make();
+    check_usage(state != nullptr, "the function returned null", call);
+    return state;
+  };
+}
+
 } // namespace troupe::testkit

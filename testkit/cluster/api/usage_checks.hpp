@@ -1,7 +1,9 @@
 #pragma once
 // Checks of the arguments and options of in-process clusters. Each throws `usage_error`.
 
+#include "actors/state/options.hpp"
 #include "protocol/raft/options.hpp"
+#include "protocol/state_machine.hpp"
 #include "testkit/cluster/api/usage_error.hpp"
 #include "testkit/cluster/simulation/network_links.hpp"
 
@@ -55,5 +57,8 @@ void check_replica(replica_id id, std::size_t replicas, call_name call = {});
 void check_quality(const link_quality& params, call_name call = {});
 /// Checks that Raft accepts the options, and that no timeout exceeds `max_delay`.
 void check_raft_options(const raft::options& options);
+void check_router_options(const actors::router_options& options);
+/// Throws if the function is empty. The result throws if the function returns null.
+state_machine_factory checked_factory(state_machine_factory make_state, call_name call);
 
 } // namespace troupe::testkit

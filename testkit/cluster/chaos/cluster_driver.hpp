@@ -13,10 +13,8 @@ class node_driver {
  public:
   virtual ~node_driver() = default;
 
-  virtual virtual_cluster& cluster() = 0;
-  virtual network_links& network() = 0;
-  virtual void on_delivery_status(virtual_network::status_hook hook) = 0;
-  /// A printable form of a message that was passed to that hook.
+  virtual cluster_controls& cluster() = 0;
+  /// A printable form of a message on the network.
   virtual std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const = 0;
 
   /// Called whenever a fault begins or ends.
@@ -49,8 +47,6 @@ class cluster_driver {
   virtual bool restore_membership(instant deadline) = 0;
   /// Starts the requests that inspect the final state.
   virtual void submit_final_requests() = 0;
-  /// Whether a slow state machine still lacks entries that its node has committed.
-  virtual bool is_applying() const { return false; }
   /// Checks a healthy cluster whose nodes have caught up, and returns the violations.
   virtual std::vector<std::string> check_steady_state() { return {}; }
   /// Sets the violations that the cluster has found, the history and the request counts.

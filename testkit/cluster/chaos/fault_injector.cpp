@@ -28,7 +28,7 @@ void fault_injector::hit_targets(const injected_fault& next, const std::function
     if (next.steps == 0)
       hit(id);
     else if (cluster_.running(id))
-      cluster_.after_steps(id, next.steps, [&next, hit, id] {
+      cluster_.internals().at(id).after_steps(next.steps, [&next, hit, id] {
         if (!next.is_active)
           return;
         next.note("hits " + to_string(id));
@@ -76,7 +76,7 @@ conditions fault_injector::apply_active_faults() {
     nodes_.configure(id);
     cluster_.set_storage_latency(id, std::max(machine.storage_latency, setup_.storage_latency));
   }
-  auto& network = nodes_.network();
+  auto& network = cluster_.network();
   network.change_at_once([&] {
     now.set_links(network);
     network.set_client_quality(now.client_links);

@@ -36,7 +36,7 @@ struct conditions {
 
 /// A fault that has been injected. It lives as long as its injector.
 struct injected_fault {
-  virtual_cluster& cluster;
+  cluster_controls& cluster;
   const cluster_setup& setup;
   const note_logger& log;
   std::size_t number;
@@ -107,7 +107,7 @@ class fault_injector {
 
   const cluster_setup& setup_;
   node_driver& nodes_;
-  virtual_cluster& cluster_;
+  cluster_controls& cluster_;
   note_logger log_;
   std::list<injected_fault> faults_;
   bool has_ended_ = false; ///< the fault phase is over

@@ -26,10 +26,12 @@ struct crash_fault {
     if (!fault.setup.durable || fault.number % 2 != 0)
       return cluster.crash(id);
     cluster.crash_in_write(id, 1 + fault.number / 2 % 7);
-    cluster.schedule_at(cluster.now() + 50ms, [&fault, id, incarnation = cluster.incarnation(id)] {
-      if (fault.is_active && fault.cluster.incarnation(id) == incarnation) // the disk has stayed idle
-        fault.cluster.crash(id);
-    });
+    cluster.schedule_at(cluster.now() + 50ms,
+                        [&fault, id, incarnation = cluster.internals().at(id).incarnation()] {
+                          if (fault.is_active && fault.cluster.internals().at(id).incarnation() ==
+                                                     incarnation) // the disk has stayed idle
+                            fault.cluster.crash(id);
+                        });
   }
   void affect(conditions::machine& machine) const { machine.is_stopped = true; }
   void release(const injected_fault& fault, replica_id id) const {
@@ -74,9 +76,11 @@ struct stall_fault {
   }
   void hit(const injected_fault& fault, replica_id id) const {
     if (fault.cluster.running(id))
-      fault.cluster.stall(id, thread);
+      fault.cluster.internals().at(id).stall(thread);
   }
-  void release(const injected_fault& fault, replica_id id) const { fault.cluster.end_stall(id, thread); }
+  void release(const injected_fault& fault, replica_id id) const {
+    fault.cluster.internals().at(id).end_stall(thread);
+  }
 };
 
 // ---- the network
@@ -269,10 +273,11 @@ struct disk_error_fault {
       cluster.fail_reads(id);
       cluster.start(id);
       if (cluster.running(id))
-        cluster.add_violation(fmt::format("unreadable log prevents startup: {} is running", to_string(id)));
+        cluster.internals().add_violation(
+            fmt::format("unreadable log prevents startup: {} is running", to_string(id)));
       cluster.clear_disk_faults(id);
     } else if (fault.number % 3 == 1 && bit) {
-      cluster.try_flip_bit(id, *bit);
+      cluster.internals().at(id).try_flip_bit(*bit);
     }
     cluster.start(id);
   }
@@ -354,7 +359,7 @@ struct transfer_fault {
   }
   void inject(const injected_fault& fault) const {
     if (const auto leader = fault.cluster.leader(); leader && !fault.cluster.paused(*leader))
-      fault.cluster.try_transfer_leadership(*leader, fault.target());
+      fault.cluster.internals().try_transfer_leadership(*leader, fault.target());
   }
 };
 
@@ -380,7 +385,7 @@ struct membership_fault {
   void inject(const injected_fault& fault) const {
     auto& cluster = fault.cluster;
     if (const auto leader = cluster.leader(); leader && !cluster.paused(*leader))
-      cluster.try_reconfigure(*leader, with_role(cluster.members(*leader), fault.targets, role));
+      cluster.internals().try_reconfigure(*leader, with_role(cluster.members(*leader), fault.targets, role));
   }
 };
 

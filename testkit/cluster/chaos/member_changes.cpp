@@ -14,7 +14,7 @@ void member_changes::change(const injected_fault& spec, member_role role) {
     const auto caller = ids[spec.number % ids.size()];
     if (role == member_role::learner && survives_loss_of(id))
       replace_disk(id);
-    else if (role == member_role::none && cluster_.is_alive(caller))
+    else if (role == member_role::none && cluster_.internals().is_alive(caller))
       removals_.push_back(cluster_.begin_removal(caller, id));
     else
       spec.note("spares " + to_string(id));
@@ -39,21 +39,21 @@ void member_changes::replace_disk(replica_id id) {
 /// A copy in which the node is the only voter would elect itself before any peer could refuse it.
 void member_changes::roll_back(const injected_fault& spec) {
   const auto id = spec.target();
-  if (!cluster_.running(id) || !cluster_.is_alive(id) || cluster_.members(id).voters.size() < 3 ||
+  if (!cluster_.running(id) || !cluster_.internals().is_alive(id) || cluster_.members(id).voters.size() < 3 ||
       cluster_.core(id).stored_index() < cluster_.core(id).commit_index())
     return spec.note("spares " + to_string(id));
   const cluster::stored_position position{cluster_.core(id).term(), cluster_.core(id).log().last_index()};
-  const auto put_back = [this, &spec, id, position, member = cluster_.member_of(id),
+  const auto put_back = [this, &spec, id, position, member = cluster_.internals().member_of(id),
                          files = cluster_.copy_disk(id)] {
-    if (rolled_back_ != no_replica || cluster_.member_of(id) != member || cluster_.has_left(id) ||
-        !survives_loss_of(id) || !cluster_.secure_witnesses(id, position))
+    if (rolled_back_ != no_replica || cluster_.internals().member_of(id) != member || cluster_.has_left(id) ||
+        !survives_loss_of(id) || !cluster_.internals().secure_witnesses(id, position))
       return spec.note("spares " + to_string(id));
     spec.note("rolls back " + to_string(id));
     rolled_back_ = id;
     cluster_.crash(id);
-    cluster_.restore_disk(id, files.copy());
+    cluster_.restore_disk(id, files);
     cluster_.start(id);
-    await_refusal(cluster_.incarnation(id));
+    await_refusal(cluster_.internals().at(id).incarnation());
   };
   cluster_.schedule_at(cluster_.now() + spec.length, put_back);
 }
@@ -62,8 +62,8 @@ void member_changes::roll_back(const injected_fault& spec) {
 void member_changes::await_refusal(std::uint64_t incarnation) {
   const auto id = rolled_back_;
   const auto status = cluster_.status(id);
-  if (status.phase == node_phase::ready && cluster_.incarnation(id) == incarnation)
-    cluster_.add_violation(fmt::format("an older copy is refused: {} is ready", to_string(id)));
+  if (status.phase == node_phase::ready && cluster_.internals().at(id).incarnation() == incarnation)
+    cluster_.internals().add_violation(fmt::format("an older copy is refused: {} is ready", to_string(id)));
   const bool is_refused = status.problem.contains("lacks entries that this node had acknowledged");
   if (status.phase != node_phase::ready && !is_refused)
     return cluster_.schedule_at(cluster_.now() + std::chrono::milliseconds(100),
@@ -85,14 +85,15 @@ bool member_changes::has_pending_removal() const {
 bool member_changes::survives_loss_of(replica_id id) const {
   const auto& members = cluster_.committed_members();
   const auto has_disk = [this](const actors::node_member& member) {
-    return cluster_.node_of(member.id) != no_replica;
+    return cluster_.internals().node_of(member.id) != no_replica;
   };
   const auto is_voter_or_has_disk = [&](const actors::node_member& member) {
     return members.configuration().is_voter(member.id) || has_disk(member);
   };
   return cluster_.has_left(id) ||
          (members.configuration().voters.size() >= 3 && members.leaving().empty() && !has_pending_removal() &&
-          std::ranges::all_of(members.members(), is_voter_or_has_disk) && cluster_.has_quorum_without({id}));
+          std::ranges::all_of(members.members(), is_voter_or_has_disk) &&
+          cluster_.internals().has_quorum_without({id}));
 }
 
 /// A last learner is not promoted if that would make the number of voters even.
@@ -121,7 +122,7 @@ bool member_changes::restore(instant deadline) {
     }
   while (cluster_.now() < deadline && !has_violation()) {
     for (const auto id : cluster_.ids())
-      if (!cluster_.is_alive(id) && cluster_.has_left(id))
+      if (!cluster_.internals().is_alive(id) && cluster_.has_left(id))
         replace_disk(id);
     if (is_restored())
       return true;

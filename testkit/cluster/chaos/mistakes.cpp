@@ -70,7 +70,9 @@ bool mistake_operator::has_served(replica_id id, std::size_t program) const {
 
 bool mistake_operator::begins_install(replica_id id, std::size_t program) {
   const auto& configuration = cluster_.committed_members().configuration();
-  const auto votes = [&](replica_id machine) { return configuration.is_voter(cluster_.member_of(machine)); };
+  const auto votes = [&](replica_id machine) {
+    return configuration.is_voter(cluster_.internals().member_of(machine));
+  };
   auto others = cluster_.ids();
   std::erase(others, id);
   const auto has_it = [&](replica_id other) { return cluster_.installed(other) == program; };
@@ -89,13 +91,14 @@ bool mistake_operator::begins_install(replica_id id, std::size_t program) {
 /// A member whose disk has been replaced counts as upgraded.
 bool mistake_operator::has_majority_run_new_program() const {
   const auto is_upgraded = [this](replica_id member) {
-    return !never_upgraded_.contains(cluster_.node_of(member));
+    return !never_upgraded_.contains(cluster_.internals().node_of(member));
   };
   const auto has_majority = [&](const raft::configuration& members) {
     return 2 * static_cast<std::size_t>(std::ranges::count_if(members.voters, is_upgraded)) >
            members.voters.size();
   };
-  return has_majority(founders_) || std::ranges::any_of(cluster_.committed(), [&](const auto& entry) {
+  return has_majority(founders_) ||
+         std::ranges::any_of(cluster_.internals().committed(), [&](const auto& entry) {
            const auto* const members = entry ? std::get_if<raft::configuration>(&entry->payload) : nullptr;
            return members != nullptr && has_majority(*members);
          });
@@ -123,14 +126,14 @@ bool mistake_operator::serves_with(std::size_t program, bool replaces_disks) {
     if (troubled.empty() && cluster_.now() >= ready_since + 3s)
       return true;
     ready_since = troubled.empty() ? ready_since : cluster_.now();
-    const auto stopped =
-        std::ranges::find_if_not(troubled, [this](replica_id id) { return cluster_.is_alive(id); });
+    const auto stopped = std::ranges::find_if_not(
+        troubled, [this](replica_id id) { return cluster_.internals().is_alive(id); });
     if (stopped == troubled.end())
       continue;
     if (!replaces_disks)
       return false;
-    if (const auto leader = cluster_.established_leader();
-        leader && cluster_.has_quorum_without({troubled.begin(), troubled.end()}) &&
+    if (const auto leader = cluster_.internals().established_leader();
+        leader && cluster_.internals().has_quorum_without({troubled.begin(), troubled.end()}) &&
         cluster_.snapshot(*leader).outcome == outcome::ok) {
       cluster_.wipe(*stopped);
       cluster_.start(*stopped);
@@ -153,7 +156,7 @@ std::vector<std::string> mistake_operator::bring_back() {
                         may_be_adopted ? "a majority" : "no majority", problems)};
   }
   for (const auto id : cluster_.ids())
-    if (may_be_adopted && cluster_.is_member(id) && cluster_.is_alive(id))
+    if (may_be_adopted && cluster_.is_member(id) && cluster_.internals().is_alive(id))
       cluster_.snapshot(id);
   return {};
 }

@@ -14,10 +14,6 @@ struct operated_nodes final : node_driver {
   operated_nodes(const node_schedule& plan, trace::recorder* recorder);
 
   node_cluster& cluster() override { return nodes; }
-  network_links& network() override { return nodes.network(); }
-  void on_delivery_status(virtual_network::status_hook hook) override {
-    nodes.on_delivery_status(std::move(hook));
-  }
   std::string describe_message(replica_id, replica_id, std::string_view bytes) const override;
   void configure(replica_id id) override;
   void reset_connections(const injected_fault& fault) { nodes.reset_connections(fault.target()); }
@@ -75,7 +71,7 @@ struct node_upgrade_fault {
     const auto id = fault.target();
     if (nodes.mistake && !nodes.mistake->begins_install(id, program))
       return;
-    const bool was_alive = cluster.is_alive(id);
+    const bool was_alive = cluster.internals().is_alive(id);
     (is_clean && was_alive && !cluster.paused(id)) ? cluster.shut_down(id) : cluster.crash(id);
     cluster.install(id, program);
     if (was_alive)
@@ -110,7 +106,7 @@ struct backup_fault {
   std::string describe(const std::string& targets) const { return "take a backup at " + targets; }
   void draw(fault_draft& draft) { transfer_fault{}.draw(draft); }
   void inject(const injected_fault& fault, operated_nodes& nodes) const {
-    if (nodes.cluster().is_alive(fault.target()))
+    if (nodes.cluster().internals().is_alive(fault.target()))
       nodes.calls.push_back(nodes.cluster().begin_backup(fault.target()));
     if (nodes.load)
       nodes.load->on_backup(nodes.calls.back());
@@ -127,7 +123,7 @@ struct transfer_call_fault {
     return fmt::format("ask {} to transfer leadership to {}", to_string(caller), targets);
   }
   void inject(const injected_fault& fault, operated_nodes& nodes) const {
-    if (auto& cluster = nodes.cluster(); cluster.is_alive(caller))
+    if (auto& cluster = nodes.cluster(); cluster.internals().is_alive(caller))
       nodes.calls.push_back(
           cluster.begin_transfer(caller, fault.number % 4 == 0 ? "" : to_string(fault.target())));
   }

@@ -13,7 +13,7 @@ run_result run_phases(cluster_driver& driver, fault_injector& faults, run_monito
 /// @tparam Driver  a `cluster_driver` that also has `submit` for the plan's requests
 template <class Driver>
 run_result run_one_cluster(const auto& plan, const event_logger& logger, trace::recorder* recorder) {
-  virtual_cluster* cluster = nullptr;
+  cluster_controls* cluster = nullptr;
   run_monitor monitor([&] { return cluster->now(); }, logger);
   const note_logger notes = [&](const std::string& text) {
     monitor.log(text);

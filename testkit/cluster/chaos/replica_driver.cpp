@@ -23,7 +23,7 @@ cluster_setup with_recorder(cluster_setup options, trace::recorder* recorder) {
 
 /// The requests of a run of either product, as planned and as submitted.
 struct client_requests {
-  networked_cluster& cluster;
+  client_cluster& cluster;
   const std::vector<planned_request>& planned;
   std::size_t first_pending = 0;
 
@@ -72,11 +72,7 @@ class course_driver final : public cluster_driver, public node_driver {
       : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)) {}
 
   node_driver& nodes() override { return *this; }
-  virtual_cluster& cluster() override { return cluster_; }
-  network_links& network() override { return cluster_.network(); }
-  void on_delivery_status(virtual_network::status_hook hook) override {
-    cluster_.on_delivery_status(std::move(hook));
-  }
+  cluster_controls& cluster() override { return cluster_; }
   std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
     return std::string(bytes);
   }
@@ -103,7 +99,7 @@ class course_driver final : public cluster_driver, public node_driver {
           cluster_.core(*leader).commit_index() == cluster_.core(*leader).log().last_index())
         return true;
       if (leader && missing != ids.end())
-        cluster_.try_reconfigure(*leader, with_role(members, {*missing}, member_role::voter));
+        cluster_.internals().try_reconfigure(*leader, with_role(members, {*missing}, member_role::voter));
       cluster_.run_until(has_violation, std::min(cluster_.now() + retry_interval, deadline));
     }
     return false;
@@ -145,7 +141,7 @@ class troupe_node_driver final : public cluster_driver {
   }
 
   void submit(const planned_request& request) {
-    const bool is_down = request.to != no_replica && !cluster_.is_alive(request.to);
+    const bool is_down = request.to != no_replica && !cluster_.internals().is_alive(request.to);
     planned_.emplace(
         cluster_.submit(request.command, request.client, is_down ? no_replica : request.to, request.retry),
         request.number);
@@ -181,10 +177,6 @@ class troupe_node_driver final : public cluster_driver {
     submit_probes({});
     for (const auto& read : is_custom() ? distinct_reads() : requests_.reads_of_all_keys())
       probes_.push_back({read, no_replica});
-  }
-
-  bool is_applying() const override {
-    return std::ranges::any_of(cluster_.ids(), [this](replica_id id) { return cluster_.is_router_busy(id); });
   }
 
   std::vector<std::string> check_steady_state() override {
@@ -223,7 +215,7 @@ class troupe_node_driver final : public cluster_driver {
     });
     for (auto& next : probes_)
       if ((!next.attempt || cluster_.request(*next.attempt).outcome) &&
-          (next.to == no_replica ? cluster_.leader().has_value() : cluster_.is_alive(next.to)))
+          (next.to == no_replica ? cluster_.leader().has_value() : cluster_.internals().is_alive(next.to)))
         next.attempt = cluster_.submit(next.command, {0xCFFF}, next.to);
   }
 
@@ -253,7 +245,7 @@ class troupe_node_driver final : public cluster_driver {
     for (auto i = executed.size(); i > 1; --i)
       executed[i - 2].first = std::min(executed[i - 2].first, executed[i - 1].first);
     for (const auto& [mid, number] : unplaced)
-      if (const auto& request = *cluster_.find_request(mid); cluster_.is_read(request.command))
+      if (const auto& request = *cluster_.find_request(mid); cluster_.checker().is_read(request.command))
         for (const auto time : {request.sent_at, request.replied_at.value_or(never)})
           executed.emplace_back(time, number);
     std::ranges::stable_sort(executed, {}, [](const auto& item) { return item.first; });

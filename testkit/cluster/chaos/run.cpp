@@ -55,12 +55,12 @@ class chaos_run {
   /// The majority must serve requests while one fault persists. Clients may need many retries to reach a
   /// healthy node.
   void check_availability(const std::set<replica_id>& faulty) {
-    if (!cluster_.has_quorum_without(faulty))
+    if (!cluster_.internals().has_quorum_without(faulty))
       return;
     const auto start_time = cluster_.now();
     driver_.submit_probes(faulty);
     // A pending membership change may since have made the faulty nodes necessary for a quorum.
-    if (!await_probes() && cluster_.has_quorum_without(faulty))
+    if (!await_probes() && cluster_.internals().has_quorum_without(faulty))
       fail(fmt::format("majority stays available: {} requests pending {:.1f} s after all but one fault ended",
                        driver_.pending_probes(), seconds_since(start_time)));
   }
@@ -83,14 +83,15 @@ class chaos_run {
                        seconds_since(start_time)));
     driver_.submit_final_requests();
     await_requests("final reads");
-    if (!wait_for([&] { return has_converged(); }, deadline))
+    const auto have_all_converged = [&] { // also those that have left
+      return cluster_.internals().have_converged(cluster_.ids()) && cluster_.has_converged();
+    };
+    if (!wait_for(have_all_converged, deadline))
       fail(fmt::format(
           "replicas eventually converge: {:.1f} s after the faults ended, the commit indexes are {}",
           seconds_since(start_time), describe_commits()));
     result_.recovery_time = cluster_.now() - start_time;
   }
-
-  bool has_converged() const { return cluster_.has_converged() && !driver_.is_applying(); }
 
   double seconds_since(instant when) const { return in_seconds(cluster_.now() - when); }
 
@@ -110,7 +111,7 @@ class chaos_run {
   run_result finish() {
     driver_.verify(result_);
     result_.violations.insert(result_.violations.end(), violations_.begin(), violations_.end());
-    cluster_.trace_violations(result_.violations);
+    cluster_.internals().trace().violations(result_.violations);
     monitor_.count_progress(cluster_);
     result_.elapsed = cluster_.now() - start_;
     for (auto id : cluster_.ids())
@@ -118,12 +119,12 @@ class chaos_run {
         result_.terms = std::max(result_.terms, cluster_.core(id).term().value);
         result_.committed = std::max(result_.committed, cluster_.core(id).commit_index().value);
         const auto checksum =
-            result_.passed() ? cluster_.checksum(id) : 0; // a faulty state machine may throw
+            result_.passed() ? cluster_.internals().at(id).checksum() : 0; // a faulty state machine may throw
         monitor_.hash.add('e', cluster_.now(), id,
                           fmt::format("{} {}", cluster_.core(id).commit_index().value, checksum));
       }
     result_.hash = monitor_.hash.value();
-    if (auto* const recorder = cluster_.recorder())
+    if (auto* const recorder = cluster_.internals().trace().recorder())
       recorder->end(cluster_.now());
     return std::move(result_);
   }
@@ -133,7 +134,7 @@ class chaos_run {
   run_monitor& monitor_;
   duration election_timeout_;
   run_result& result_ = monitor_.result;
-  virtual_cluster& cluster_ = driver_.nodes().cluster();
+  cluster_controls& cluster_ = driver_.nodes().cluster();
   instant start_ = cluster_.now();
   std::vector<std::string> violations_; ///< of liveness and the steady state
 };

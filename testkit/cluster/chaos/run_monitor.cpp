@@ -14,7 +14,7 @@ note_logger run_monitor::notes(std::string prefix) const {
 }
 
 void run_monitor::watch(node_driver& nodes, const std::string& prefix) {
-  nodes.on_delivery_status(
+  nodes.cluster().internals().on_delivery_status(
       [this, &nodes, prefix](replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
         constexpr std::size_t max_shown_bytes = 200;
         count_message(from, bytes, status);
@@ -25,9 +25,10 @@ void run_monitor::watch(node_driver& nodes, const std::string& prefix) {
                         text.substr(0, max_shown_bytes), text.size() > max_shown_bytes ? "..." : ""));
       });
   if (logger_)
-    nodes.cluster().on_log([this, prefix](replica_id id, actors::log_level, const std::string& text) {
-      log(fmt::format("{}{}: {}", prefix, to_string(id), text));
-    });
+    nodes.cluster().internals().on_log(
+        [this, prefix](replica_id id, actors::log_level, const std::string& text) {
+          log(fmt::format("{}{}: {}", prefix, to_string(id), text));
+        });
 }
 
 void run_monitor::count_message(replica_id from, std::string_view bytes, delivery_status status) {
@@ -35,9 +36,9 @@ void run_monitor::count_message(replica_id from, std::string_view bytes, deliver
   hash.add(static_cast<char>('0' + static_cast<int>(status)), clock_(), from, bytes);
 }
 
-void run_monitor::count_progress(virtual_cluster& cluster) {
+void run_monitor::count_progress(cluster_controls& cluster) {
   result.steps += cluster.steps();
-  for (const auto& entry : cluster.committed())
+  for (const auto& entry : cluster.internals().committed())
     result.member_changes += entry && std::holds_alternative<raft::configuration>(entry->payload) ? 1 : 0;
 }
 

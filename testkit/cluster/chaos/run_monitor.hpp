@@ -21,7 +21,7 @@ class run_monitor {
   void watch(node_driver& nodes, const std::string& prefix);
   void count_message(replica_id from, std::string_view bytes, delivery_status status);
   /// Logs and submits each request of the schedule at its time, counted from now.
-  void schedule_requests(const auto& plan, virtual_cluster& timers, const auto& submit) {
+  void schedule_requests(const auto& plan, cluster_controls& timers, const auto& submit) {
     for (const auto& request : plan.requests)
       timers.schedule_at(clock_() + request.at, [this, &plan, &request, submit] {
         if (logger_)
@@ -30,7 +30,7 @@ class run_monitor {
       });
   }
   /// Adds the steps and the membership changes of a cluster to the result.
-  void count_progress(virtual_cluster& cluster);
+  void count_progress(cluster_controls& cluster);
 
   course::history_hash hash;
   run_result result;

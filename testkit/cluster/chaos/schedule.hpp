@@ -5,7 +5,7 @@
 // `setup`, `fault_phase`, `faults` and `requests`, and its functions `describe` and `run`.
 
 #include "testkit/cluster/chaos/fault.hpp"
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 
 #include <algorithm>
 #include <set>

@@ -19,9 +19,9 @@ duration with_margin(duration interval) { return interval * 6 / 5 + 1ms; }
 
 } // namespace
 
-steady_state_checker::steady_state_checker(networked_cluster& cluster, const cluster_setup& setup)
+steady_state_checker::steady_state_checker(client_cluster& cluster, const cluster_setup& setup)
     : cluster_(cluster), options_(setup.raft), latency_(setup.network.delay) {
-  cluster.on_message(
+  cluster.internals().on_message(
       [this](replica_id from, replica_id to, const peer_message& message) { on_message(from, to, message); });
 }
 
@@ -189,7 +189,7 @@ void steady_state_checker::check_writes_without(replica_id faulty, std::string_v
 void steady_state_checker::check_failed_transfer(replica_id dead) {
   const auto start_time = cluster_.now();
   const auto limit = with_margin(options_.election_timeout_min + 8 * latency_ + 2 * options_.retry_min);
-  cluster_.try_transfer_leadership(leader_, dead);
+  cluster_.internals().try_transfer_leadership(leader_, dead);
   const auto request_no =
       cluster_.submit({"SET", "k0", fmt::format("fair {}", ++writes_)}, client, leader_, no_retry);
   const auto replied = [&] { return cluster_.request(request_no).replied_at.has_value(); };
@@ -200,7 +200,7 @@ void steady_state_checker::check_failed_transfer(replica_id dead) {
                       "blocked a write for {} ms, limit {} ms",
                       to_string(leader_), to_string(dead), (cluster_.now() - start_time).count() / 1'000'000,
                       limit.count() / 1'000'000));
-    cluster_.try_transfer_leadership(leader_, dead);
+    cluster_.internals().try_transfer_leadership(leader_, dead);
   }
   // Let the transfer expire before the target restarts.
   cluster_.run_for(with_margin(options_.election_timeout_min));

@@ -19,7 +19,7 @@ namespace troupe::testkit::chaos {
 class steady_state_checker {
  public:
   /// Installs the cluster's `on_message` hook.
-  steady_state_checker(networked_cluster& cluster, const cluster_setup& setup);
+  steady_state_checker(client_cluster& cluster, const cluster_setup& setup);
   steady_state_checker(const steady_state_checker&) = delete;
   steady_state_checker& operator=(const steady_state_checker&) = delete;
 
@@ -48,7 +48,7 @@ class steady_state_checker {
                              instant elected_at) const;
   void add_violation(std::string violation) { violations_.push_back(std::move(violation)); }
 
-  networked_cluster& cluster_;
+  client_cluster& cluster_;
   raft::options options_;
   duration latency_; ///< one-way network latency
   replica_id leader_ = no_replica;

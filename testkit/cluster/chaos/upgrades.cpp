@@ -39,7 +39,7 @@ upgrade_operator::upgrade_operator(node_cluster& cluster, const node_schedule& p
   constexpr duration reaction_time = std::chrono::milliseconds(50);
   cluster_.on_refusal([this, reaction_time](replica_id id) {
     cluster_.schedule_at(cluster_.now() + reaction_time, [this, id] {
-      if (cluster_.is_alive(id)) // another fault has restarted it, and it may be refused again
+      if (cluster_.internals().is_alive(id)) // another fault has restarted it, and it may be refused again
         return;
       cluster_.install(id, new_program);
       cluster_.start(id);

@@ -1,5 +1,5 @@
 #pragma once
-// Types shared by the invariant checkers. virtual_cluster calls a checker's `on_start` when a replica starts,
+// Types shared by the invariant checkers. raft_checks calls a checker's `on_start` when a replica starts,
 // `on_step` after each Raft step, and `on_send` for each outgoing peer message.
 
 #include "actors/disk/memory_storage.hpp"

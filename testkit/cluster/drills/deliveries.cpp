@@ -15,7 +15,7 @@ constexpr std::size_t max_deliveries = 100'000;
 
 void runner::on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
   if (status == delivery_status::held && current_.delivers)
-    schedule_arrival(cluster_.network().held_view().back().number);
+    schedule_arrival(sim_.network().held_view().back().number);
   std::string error;
   const auto envelope = json::parse_envelope(bytes, error);
   if (!envelope)
@@ -23,7 +23,7 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
   if (is_client(to))
     return on_reply(from, to, *envelope);
   if (is_client(from) && cluster_.running(to)) {
-    unanswered_[{envelope->mid.value_or(""), to}] = cluster_.incarnation(to);
+    unanswered_[{envelope->mid.value_or(""), to}] = sim_.at(to).incarnation();
     lost_mids_.erase(envelope->mid.value_or(""));
   }
   if (const auto* const request =
@@ -104,7 +104,7 @@ bool runner::is_reachable(const held_message& message) {
 
 std::vector<std::uint64_t> runner::find(const message_filter& filter, bool reachable_only) {
   std::vector<std::uint64_t> found;
-  for (const auto& message : cluster_.network().held_view()) {
+  for (const auto& message : sim_.network().held_view()) {
     const auto [cached, is_new] = decoded_.try_emplace(message.number);
     if (is_new)
       cached->second = decode(message.to, message.bytes);
@@ -138,14 +138,14 @@ runner::held_message runner::take(std::uint64_t number) {
 }
 
 const runner::held_message& runner::peek(std::uint64_t number) {
-  const auto& held = cluster_.network().held_view();
+  const auto& held = sim_.network().held_view();
   return *std::find_if(held.begin(), held.end(),
                        [&](const auto& message) { return message.number == number; });
 }
 
 std::string runner::describe_in_flight() {
   std::string text;
-  for (const auto& held : cluster_.network().held_view()) {
+  for (const auto& held : sim_.network().held_view()) {
     const auto message = try_decode(held.to, held.bytes);
     text += fmt::format("{}{} -> {} {} (message {})", text.empty() ? "" : "; ", format_id(held.from),
                         format_id(held.to), message ? message_types()[message->index()] : "(malformed)",

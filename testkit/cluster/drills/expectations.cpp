@@ -41,8 +41,8 @@ void runner::fail(std::string expected, std::string actual) const {
 }
 
 failure runner::make_failure(const statement& stmt, mismatch error) {
-  cluster_.trace_violations({fmt::format("failed check: line {}: expected {}, but got {}", stmt.line,
-                                         error.expected, error.actual)});
+  sim_.trace().violations({fmt::format("failed check: line {}: expected {}, but got {}", stmt.line,
+                                       error.expected, error.actual)});
   return {stmt.line, stmt.text, std::move(error.expected), std::move(error.actual), describe_state()};
 }
 

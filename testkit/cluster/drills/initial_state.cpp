@@ -23,7 +23,7 @@ class log_builder {
   log_builder(const setup& config, client_names& clients) : setup_(config) {
     for (std::size_t n = 0; n < config.entries.size(); ++n) {
       const auto& entry = config.entries[n];
-      const request_id id{to_string(clients.id_of(entry.client)), networked_cluster::mid_of(n)};
+      const request_id id{to_string(clients.id_of(entry.client)), mid_of(n)};
       requests_.emplace(std::pair(entry.index, entry.term), client_request{id, entry.write});
     }
   }

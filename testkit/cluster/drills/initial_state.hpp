@@ -1,7 +1,7 @@
 #pragma once
 // Builds a drill's initial cluster state.
 
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 #include "testkit/cluster/drills/parsed_drill.hpp"
 
 #include <map>

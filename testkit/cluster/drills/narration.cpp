@@ -99,7 +99,7 @@ void runner::narrate_step(replica_id id, const raft::effects& effects) {
 void runner::narrate_message(const sent_message& sent, delivery_status status) {
   const auto reason = unsent_reasons_.extract({sent.from, sent.to, describe(sent.message)});
   if (reason && status == delivery_status::held)
-    message_reasons_[cluster_.network().held_view().back().number] = reason.mapped();
+    message_reasons_[sim_.network().held_view().back().number] = reason.mapped();
   if (const auto* const notice = std::get_if<commit_notice>(&sent.message);
       notice && !narrated_differences_.contains("commit_notice"))
     narrate({.text = fmt::format("{} sends a commit notice for index {}", number_of(sent.from),

@@ -41,21 +41,15 @@ runner::runner(const parsed_drill& parsed, run_options options)
     : drill_(parsed), options_(std::move(options)),
       cluster_(make_cluster_setup(parsed.setup, clients_, options_.recorder)) {
   for (auto self : cluster_.ids()) {
-    std::vector<std::string> peers;
-    for (auto id : cluster_.ids())
-      if (id != self)
-        peers.push_back(to_string(id));
-    codecs_.emplace_back(json::directory(to_string(self), peers), json::limits{});
-    if (options_.recorder)
-      options_.recorder->record_event("name", to_string(self), format_id(self), cluster_.now());
+    codecs_.emplace_back(cluster_.directory_of(self), json::limits{});
+    sim_.trace().event("name", to_string(self), format_id(self));
   }
   cluster_.network().hold(true, false);
-  cluster_.on_delivery_status([this](replica_id from, replica_id to, std::string_view bytes,
-                                     delivery_status status) { on_message(from, to, bytes, status); });
-  cluster_.on_log([this](replica_id id, actors::log_level, const std::string& text) {
+  sim_.on_delivery_status(std::bind_front(&runner::on_message, this));
+  sim_.on_log([this](replica_id id, actors::log_level, const std::string& text) {
     this->log_event(fmt::format("{}: {}", format_id(id), renumber_ids(text, cluster_.ids().size())));
   });
-  cluster_.on_step(std::bind_front(&runner::on_step, this));
+  sim_.on_step(std::bind_front(&runner::on_step, this));
   for (const auto& entry : parsed.setup.entries)
     last_request_[entry.client] =
         cluster_.register_request(entry.write, clients_.id_of(entry.client), single_attempt);
@@ -65,8 +59,8 @@ runner::runner(const parsed_drill& parsed, run_options options)
 }
 
 runner::~runner() {
-  if (cluster_.recorder())
-    cluster_.recorder()->end(cluster_.now());
+  if (sim_.trace().recorder())
+    sim_.trace().recorder()->end(cluster_.now());
 }
 
 void runner::log_event(const std::string& text) const {
@@ -100,7 +94,7 @@ std::optional<failure> runner::run_statement(const statement& stmt) {
   const auto label = fmt::format("{}: {}", stmt.line, stmt.text);
   if (options_.logger)
     options_.logger(label);
-  cluster_.trace_note("statement", label);
+  sim_.trace().note("statement", label);
   current_ = {&stmt, 0, cluster_.steps(), false};
   const bool is_action = !stmt.text.starts_with("expect");
   if (is_action) {
@@ -143,7 +137,7 @@ void runner::run_until(instant deadline, const std::function<bool()>& is_done) {
         narrate_processes();
         if (is_done && is_done())
           return true;
-        const auto next = cluster_.next_event_time();
+        const auto next = sim_.loop().next_event_time();
         if (next > cluster_.now() && next <= deadline)
           end_round(has_unshown_event_);
         return false;
@@ -163,7 +157,7 @@ void runner::require_running(replica_id id) const {
 void runner::fire_election_timeout(replica_id id) {
   require_running(id);
   const auto& core = cluster_.core(id);
-  const auto local_now = cluster_.clock(id).to_local(cluster_.now());
+  const auto local_now = sim_.at(id).clock.to_local(cluster_.now());
   if (core.role() == raft::role_kind::leader)
     fail(fmt::format("replica {} is not the leader", number_of(id)), "it is the leader");
   auto jump = std::max(core.next_deadline() - local_now, duration::zero());
@@ -184,7 +178,7 @@ void runner::expire_stickiness(replica_id id) {
     return;
   const auto& core = cluster_.core(id);
   const auto sticky_until = core.last_leader_contact() + core.settings().election_timeout_min;
-  const auto local_now = cluster_.clock(id).to_local(cluster_.now());
+  const auto local_now = sim_.at(id).clock.to_local(cluster_.now());
   if (sticky_until > local_now) {
     narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
                                  (sticky_until - local_now) / std::chrono::milliseconds(1)),
@@ -290,14 +284,14 @@ void runner::execute(const heal& step) {
 
 void runner::execute(const transfer& step) {
   require_running(step.from);
-  cluster_.try_transfer_leadership(step.from, step.to);
+  sim_.try_transfer_leadership(step.from, step.to);
   run_until_idle();
 }
 
 void runner::execute(const change_members& step) {
   require_running(step.at);
-  cluster_.try_reconfigure(
-      step.at, with_role(cluster_.core(step.at).active_configuration(), step.replicas, step.role));
+  sim_.try_reconfigure(step.at,
+                       with_role(cluster_.core(step.at).active_configuration(), step.replicas, step.role));
   run_until_idle();
 }
 
@@ -343,7 +337,7 @@ void runner::execute(const next_events& step) {
   for (std::uint64_t i = 0; i < step.count; ++i) {
     if (i > 0)
       report_moment({current_.stmt->line, false, fmt::format("step {}", i)});
-    const auto& held = cluster_.network().held_view();
+    const auto& held = sim_.network().held_view();
     const auto oldest =
         std::ranges::find_if(held, [this](const auto& message) { return is_reachable(message); });
     if (oldest != held.end()) {
@@ -353,8 +347,8 @@ void runner::execute(const next_events& step) {
       continue;
     }
     for (const auto before = cluster_.steps(); cluster_.steps() == before;
-         run_until(cluster_.next_event_time()))
-      if (cluster_.next_event_time() == never)
+         run_until(sim_.loop().next_event_time()))
+      if (sim_.loop().next_event_time() == never)
         fail("a message or a timer", "nothing more can happen");
   }
 }

@@ -53,7 +53,7 @@ class runner {
     replica_id to;
     peer_message message;
   };
-  using held_message = virtual_network::held_message;
+  using held_message = network_links::held_message;
 
   // runner.cpp
   void execute(const fire_timeout& step);
@@ -182,6 +182,7 @@ class runner {
   std::set<std::tuple<replica_id, raft::act, raft::because>> decisions_; ///< likewise
   std::vector<std::string> expected_violations_;
   course_cluster cluster_; ///< destroyed first, because its hooks use the members above
+  simulation& sim_ = cluster_.internals();
 };
 
 } // namespace troupe::testkit::drills

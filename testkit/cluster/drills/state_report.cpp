@@ -89,7 +89,7 @@ void write_role_state(json::json_writer& out, const raft::core& core, instant no
 
 /// The members according to the leader or, without one, according to the most up-to-date log. A replica that
 /// has been removed may never learn of that.
-raft::configuration latest_members(const networked_cluster& cluster) {
+raft::configuration latest_members(const client_cluster& cluster) {
   const auto rank = [&](replica_id id) {
     if (!cluster.running(id))
       return std::tuple(false, term_number{}, log_index{});
@@ -100,8 +100,8 @@ raft::configuration latest_members(const networked_cluster& cluster) {
 }
 
 /// The state of a replica's core or, if it is down, of its disk.
-raft::stored_state visible_state(networked_cluster& cluster, replica_id id) {
-  auto state = cluster.stored(id);
+raft::stored_state visible_state(client_cluster& cluster, replica_id id) {
+  auto state = cluster.internals().at(id).storage.durable.load();
   if (cluster.running(id)) {
     const auto& core = cluster.core(id);
     state.hard_state = {core.term(), core.voted_for()};
@@ -206,7 +206,7 @@ void runner::write_replica(json::json_writer& out, replica_id id) {
   out.member("commit", state.commit.value);
   write_log(out, state, members_of(drill_.setup));
   if (is_running)
-    write_role_state(out, cluster_.core(id), cluster_.clock(id).to_local(cluster_.now()));
+    write_role_state(out, cluster_.core(id), sim_.at(id).clock.to_local(cluster_.now()));
   std::vector<std::string> values;
   for (const auto& key : written_keys())
     if (const auto value = is_running ? cluster_.value(id, key) : ""; !value.empty())
@@ -222,7 +222,7 @@ void runner::write_replica(json::json_writer& out, replica_id id) {
 /// Whether the replica has received the request, and has neither answered it nor crashed since.
 bool runner::is_at_router(const std::string& mid, replica_id id) const {
   const auto found = unanswered_.find({mid, id});
-  return found != unanswered_.end() && cluster_.running(id) && cluster_.incarnation(id) == found->second;
+  return found != unanswered_.end() && cluster_.running(id) && sim_.at(id).incarnation() == found->second;
 }
 
 /// The requests that could still be committed, although no log has them and no client sends them again.
@@ -237,7 +237,7 @@ std::set<std::string> runner::revivable_mids() {
           decoded && std::holds_alternative<append_request>(*decoded))
         mids.merge(mids_in(std::get<append_request>(*decoded).entries));
   };
-  add_entries_of({cluster_.network().held_view().begin(), cluster_.network().held_view().end()});
+  add_entries_of(sim_.network().held_view());
   for (const auto& [name, messages] : kept_)
     add_entries_of(messages);
   // Any entry may wait in the socket of a paused replica, or on a disk that has not truncated it yet.
@@ -268,7 +268,7 @@ void runner::note_lost_requests() {
     return;
   auto alive = mids_in_logs();
   alive.merge(revivable_mids());
-  alive.merge(mids_in(cluster_.committed()));
+  alive.merge(mids_in(sim_.committed()));
   std::erase_if(open, [&](const auto& mid) { return alive.contains(mid); });
   lost_mids_.merge(open);
 }
@@ -289,7 +289,7 @@ void runner::write_message(json::json_writer& out, const held_message& message) 
 
 void runner::write_requests(json::json_writer& out) {
   const auto revivable = revivable_mids();
-  const auto committed = mids_in(cluster_.committed());
+  const auto committed = mids_in(sim_.committed());
   const auto logged = mids_in_logs();
   const auto& all = cluster_.requests();
   const std::vector latest(all.rbegin(),
@@ -315,8 +315,8 @@ void runner::write_state(json::json_writer& out) {
   out.member("time", cluster_.now() - actors::virtual_epoch);
   out.member("max_timer", drill_.setup.raft.election_timeout_max);
   out.member("replicas", cluster_.ids(), [&](replica_id id) { write_replica(out, id); });
-  out.member("cuts", cluster_.network().describe_cuts(format_id));
-  const auto& held = cluster_.network().held_view();
+  out.member("cuts", sim_.network().describe_cuts(format_id));
+  const auto& held = sim_.network().held_view();
   out.member("message_count", held.size());
   out.member("messages", std::span(held).first(std::min(max_listed, held.size())),
              [&](const auto& message) { write_message(out, message); });

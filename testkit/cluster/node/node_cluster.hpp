@@ -1,22 +1,24 @@
 #pragma once
-// A networked_cluster of nodes. Each machine runs a simulated_node, and its clients are in the same process.
+// `troupe::node`, as the program of a simulation. Each machine runs a simulated_node, and its clients are in
+// the same process.
 //
 // Unstable: this header, and those that it includes, may change in any release.
 
 #include "actors/node/applier/node_state.hpp"
 #include "actors/node/directory/founding.hpp"
 #include "actors/node/submission.hpp"
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 
 namespace troupe::testkit {
 
-struct connection_medium;
-
-class node_cluster final : public networked_cluster {
+class node_cluster final : public client_cluster, simulated_program {
  public:
   /// Founds the cluster. It ignores the option `wire`, and throws `usage_error` if another is invalid.
   explicit node_cluster(cluster_setup options);
-  ~node_cluster() override { disconnect(); }
+  ~node_cluster() override { sim_.tear_down(); }
+  simulation& internals() const override { return sim_; }
+  const reply_checker& checker() const override { return checker_; }
+  node_cluster& nodes(std::string_view, call_name) override { return *this; }
 
   /// Makes a node's open connections discard what it sends, or what it is sent.
   void silence_connections(replica_id id, bool inbound);
@@ -26,8 +28,9 @@ class node_cluster final : public networked_cluster {
   /// The `problem` of a request whose node has ended.
   static constexpr std::string_view node_has_crashed = "the node has crashed";
   /// How often a node has queued a request on a connection that still held a copy of it.
-  std::size_t requests_queued_twice() const;
-  std::vector<raft::entry_ptr> executed_log() const override { return replay_sessions().run.log; }
+  std::size_t requests_queued_twice() const { return requests_queued_twice_; }
+  /// Returns the committed entries, with a no-op in place of each write that has not been executed.
+  std::vector<raft::entry_ptr> executed_log() const { return replay_sessions().run.log; }
 
   /// Chooses the program for a machine's next starts, and for new machines. The programs are numbered from 0:
   /// the option `previous` if it is set, the option `make_state`, and those of `restart`.
@@ -39,7 +42,9 @@ class node_cluster final : public networked_cluster {
   /// The version according to the committed log.
   std::uint32_t cluster_version() const;
   /// Sets a callback for each node that stops because its program is too old. It may use the cluster.
-  void on_refusal(std::function<void(replica_id)> callback) { set_hook(on_refusal_, std::move(callback)); }
+  void on_refusal(std::function<void(replica_id)> callback) {
+    sim_.loop().set_hook(on_refusal_, std::move(callback));
+  }
 
   /// What has become of an administrative command.
   struct admin_call {
@@ -59,21 +64,17 @@ class node_cluster final : public networked_cluster {
   /// The members according to the committed log.
   const actors::node_members& committed_members() const;
   /// Whether the machine has the directory of one of those.
-  bool is_member(replica_id id) const { return committed_members().find(member_of(id)) != nullptr; }
-  /// Whether it has the directory of a former member that the cluster no longer needs.
-  bool has_left(replica_id id) const { return committed_members().has_left(member_of(id)); }
+  bool is_member(replica_id id) const { return committed_members().find(sim_.member_of(id)) != nullptr; }
+  bool has_left(replica_id id) const override { return committed_members().has_left(sim_.member_of(id)); }
 
   // ---- test_cluster.hpp describes the following
 
-  replica_id elect(duration timeout = default_timeout) override;
-  bool has_converged() const override;
-  void wipe(replica_id id) override;
+  actors::wrapped_state& state(replica_id id, call_name call = "state") const override;
   void restart(replica_id id, state_machine_factory make_state, std::uint32_t version);
   void reset_connections(replica_id id);
   void set_call_times(replica_id id, call_times times);
   node_status status(replica_id id) const;
   replica_id add_node(replica_id namesake = no_replica);
-  reply remove_member(replica_id at, replica_id member);
   state_comparison compare_states(replica_id at);
   loaded_state load_directory(replica_id id);
   reply with_state(replica_id at, state_function function, freshness wanted);
@@ -86,8 +87,8 @@ class node_cluster final : public networked_cluster {
  private:
   class simulated_node;
 
-  /// What a node's machine has besides a `virtual_node`.
-  struct machine {
+  /// What outlasts a node's process, apart from the disk.
+  struct installation {
     std::string name;
     std::size_t program = 0;
     std::string cluster_name{}; ///< of its directory; empty until that has an id
@@ -96,9 +97,6 @@ class node_cluster final : public networked_cluster {
     call_times times{};
   };
 
-  struct installed_program : replay::program {
-    std::unique_ptr<state_machine> initial_state{}; ///< tells reads from writes
-  };
   struct backup_call {
     instant called_at;
     std::size_t program;
@@ -113,28 +111,28 @@ class node_cluster final : public networked_cluster {
   static constexpr std::string_view application = "test";
 
   // ---- processes
-  void found() override;
-  std::unique_ptr<node_process> make_process(virtual_node& node) override;
-  actors::wrapped_state& state_of(const actors::actor_group& node) const override;
-  instant router_lease_expiry(const virtual_node&) const override { return instant{duration::min()}; }
+  void found(const cluster_setup& options);
+  std::unique_ptr<simulated_process> make_process(machine& host) override;
+  void wipe_disk(machine& host) override;
+  void await_followers(replica_id elected, instant deadline) override;
+  bool is_applying(replica_id id) const override { return sim_.at(id).is_router_busy(); }
   /// Null if the node is down.
   simulated_node* node_at(replica_id id) const;
-  void empty_directory(virtual_node& node);
+  void empty_directory(machine& host);
   void restore_first_node(loaded_state state);
   std::size_t add_program(state_machine_factory make_state, std::uint32_t version, call_name call);
   bool on_older_program(replica_id id);
 
   // ---- members
-  bool on_fatal(virtual_node& node, const std::string& reason) override;
-  bool on_refused_start(virtual_node& node, const std::string& reason) override {
-    return on_fatal(node, reason);
-  }
+  bool on_fatal(machine& host, const std::string& reason) override;
+  bool on_refused_start(machine& host, const std::string& reason) override { return on_fatal(host, reason); }
   actors::node_identity identity_of(replica_id id) const;
   std::vector<cluster::initial_member> founders() const;
   replica_id machine_at(const std::string& address) const;
-  void on_has_id(virtual_node& node, const disk::log_identity& identity);
+  void on_has_id(machine& host, const disk::log_identity& identity);
 
   // ---- requests
+  request_log& log() const override { return requests_; }
   void check_request_size(const client_request& request, call_name call) const override;
   request_number send_request(command cmd, replica_id client, replica_id to, retry_policy retry,
                               call_name call) override;
@@ -150,7 +148,6 @@ class node_cluster final : public networked_cluster {
 
   // ---- checks
   std::vector<std::string> find_violations(request_id& current) override;
-  std::optional<replay::violation> explain_mismatches(const replay::recorded_run& run) const override;
   executed_writes replay_sessions() const;
   std::map<std::size_t, replay::recorded_run> runs_of_programs(const executed_writes& executed) const;
   void leave_out_other_programs(replay::recorded_run& run, std::size_t program) const;
@@ -160,17 +157,21 @@ class node_cluster final : public networked_cluster {
                                            const std::vector<raft::entry_ptr>& whole_log) const;
   bool is_read_for_its_node(request_number number) const;
 
-  std::shared_ptr<loaded_state> restored_; ///< until the founding
+  mutable simulation sim_;
+  mutable request_log requests_;
+  reply_checker checker_;
+  actors::snapshot_options snapshots_;
   std::function<void(replica_id, const node_status&)> on_status_;
   std::function<void(replica_id)> on_refusal_;
   std::vector<backup_call> backups_;
   bool is_restored_;
   bool expects_mistake_ = false;
   std::uint32_t first_version_ = 1; ///< of the cluster
-  std::vector<installed_program> programs_;
-  std::size_t latest_program_ = 0;            ///< that has been installed
+  std::vector<replay::program> programs_;
+  std::vector<std::unique_ptr<state_machine>> initial_states_; ///< by program; they tell reads from writes
+  std::size_t latest_program_ = 0;                             ///< that has been installed
   std::vector<std::size_t> request_programs_; ///< by request: the program of its node at the submission
-  std::vector<machine> machines_;
+  std::vector<installation> machines_;
   duration founding_delay_{0};
   std::chrono::milliseconds log_clock_steps_{0}; ///< their sum
   /// The directory that has got each id of a cluster: the machine, and the number of its disk.
@@ -181,11 +182,11 @@ class node_cluster final : public networked_cluster {
   std::map<replica_id, replica_id> client_nodes_;   ///< by client: where it has submitted last
   std::map<request_number, replica_id> submitters_; ///< of the completed requests: their nodes' ids in Raft
   duration request_timeout_, max_call_time_;
-  random_source session_rng_;
-  std::shared_ptr<connection_medium> medium_;
+  random_source client_rng_, session_rng_;
+  std::size_t requests_queued_twice_ = 0;
 };
 
 /// Returns the simulator behind a cluster of nodes. Throws `usage_error` for course replicas.
-node_cluster& nodes_of(test_cluster& cluster, call_name call = "nodes_of");
+inline node_cluster& nodes_of(test_cluster& cluster) { return clients_of(cluster).nodes(); }
 
 } // namespace troupe::testkit

@@ -51,8 +51,8 @@ loaded_state parse_backup(const std::string& contents, std::string_view applicat
 } // namespace
 
 std::vector<std::string> node_cluster::find_violations(request_id& current) {
-  if (!is_replayable(committed())) {
-    compare_replicas();
+  if (!checker_.is_replayable()) {
+    sim_.compare_replicas();
     return violations();
   }
   auto executed = replay_sessions();
@@ -60,18 +60,21 @@ std::vector<std::string> node_cluster::find_violations(request_id& current) {
   const auto runs = runs_of_programs(executed);
   // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
   for (const auto& [program, run] : runs)
-    if (auto violation = replay::check_machine(run, invariant_for(run)))
-      return violations_after(runs.size() == 1 ? std::move(violation->text)
-                                               : fmt::format("{} (in a program of version {})",
-                                                             violation->text, programs_[program].version),
-                              violation->request);
+    if (auto violation = replay::check_machine(run, checker_.invariant_for(run)))
+      return checker_.violations_after(
+          runs.size() == 1
+              ? std::move(violation->text)
+              : fmt::format("{} (in a program of version {})", violation->text, programs_[program].version),
+          violation->request);
   if (const auto& difference = executed.programs.difference())
-    return violations_after(difference->text, difference->request);
-  compare_replicas();
+    return checker_.violations_after(difference->text, difference->request);
+  sim_.compare_replicas();
   if (auto violation = check_order_of_writes(executed.run.log, current)) // a replay would blame the replies
-    return violations_after(std::move(*violation), current);
+    return checker_.violations_after(std::move(*violation), current);
+  // The nodes agree with each other, so the cause of a mismatch may be that the replay runs at another time.
+  const auto explain = checker_.has_custom_state() ? replay::find_irreproducible_read : nullptr;
   for (const auto& [program, run] : runs) {
-    if (auto result = check_replay(run, current); !result.empty())
+    if (auto result = checker_.check_replay(run, current, explain); !result.empty())
       return result;
     if (auto violation = check_backups(run, program, executed.run.log))
       return {std::move(*violation)};
@@ -79,16 +82,11 @@ std::vector<std::string> node_cluster::find_violations(request_id& current) {
   return {};
 }
 
-/// The nodes agree with each other, so the cause may be that the replay has run at another time.
-std::optional<replay::violation> node_cluster::explain_mismatches(const replay::recorded_run& run) const {
-  return has_custom_state() ? replay::find_irreproducible_read(run) : std::nullopt;
-}
-
 /// It depends on the code of the sessions. `check_order_of_writes` does not.
 node_cluster::executed_writes node_cluster::replay_sessions() const {
   // GCC 16.2 destroys a member in nested braces twice if a later initializer throws, as `make_state` may.
-  replay::compared_programs programs({programs_.begin(), programs_.end()});
-  executed_writes result{{{}, committed(), {}}, std::move(programs)};
+  replay::compared_programs programs(programs_);
+  executed_writes result{{{}, sim_.committed(), {}}, std::move(programs)};
   actors::node_state replayed([&] { return std::make_unique<all_programs>(result.programs); });
   replayed.set_founders(founders());
   result.run.versions.set_from({}, first_version_);
@@ -116,10 +114,11 @@ node_cluster::runs_of_programs(const executed_writes& executed) const {
       continue;
     auto& run = runs[program] = executed.run;
     run.make_state = executed.programs.make_start_state(program);
-    run.observations = observations();
-    for (request_number number = 0; number < requests_.size(); ++number)
-      run.observations[number].id.client = to_string(
-          submitters_.contains(number) ? submitters_.at(number) : member_of(requests_[number].last_target));
+    run.observations = checker_.observations();
+    for (request_number number = 0; number < requests().size(); ++number)
+      run.observations[number].id.client =
+          to_string(submitters_.contains(number) ? submitters_.at(number)
+                                                 : sim_.member_of(requests_.all[number].last_target));
     if (programs_.size() > 1)
       leave_out_other_programs(run, program);
   }
@@ -140,7 +139,7 @@ void node_cluster::leave_out_other_programs(replay::recorded_run& run, std::size
     }
   }
   std::erase_if(run.observations, [&](const replay::observation& op) {
-    const auto number = by_mid_.at(op.id.mid);
+    const auto number = requests_.by_mid.at(op.id.mid);
     return left_out.contains(op.id.mid) ||
            (request_programs_[number] != program && is_read_for_its_node(number));
   });
@@ -154,18 +153,19 @@ std::optional<std::string> node_cluster::check_order_of_writes(const std::vector
     if (!write)
       continue;
     current = write->id;
-    const auto found = by_mid_.find(write->id.mid);
-    if (found == by_mid_.end() || requests_[found->second].command != write->command)
+    const auto found = requests_.by_mid.find(write->id.mid);
+    if (found == requests_.by_mid.end() || requests_.all[found->second].command != write->command)
       return fmt::format("only submitted writes are executed: entry {} is {}", entry->index.value,
                          typed::describe_command(write->command));
-    const auto [previous, is_first] = latest.try_emplace(requests_[found->second].last_target, found->second);
+    const auto [previous, is_first] =
+        latest.try_emplace(requests_.all[found->second].last_target, found->second);
     if (!is_first && previous->second == found->second)
       return fmt::format("applied exactly once: {} of {} is executed again as entry {}", write->id.mid,
                          write->id.client, entry->index.value);
     if (previous->second > found->second)
       return fmt::format(
           "each node's writes keep their order: {} of {} is entry {}, but was submitted before {}",
-          write->id.mid, write->id.client, entry->index.value, requests_[previous->second].mid);
+          write->id.mid, write->id.client, entry->index.value, requests_.all[previous->second].mid);
     previous->second = found->second;
   }
   current = {};

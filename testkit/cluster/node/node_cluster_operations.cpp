@@ -12,15 +12,15 @@ namespace {
 /// Takes a part every millisecond, so that entries, snapshots and faults come between the parts.
 class simulated_backup final : public actors::backup_sink {
  public:
-  simulated_backup(const virtual_cluster& cluster, std::shared_ptr<node_cluster::admin_call> call)
-      : cluster_(cluster), call_(std::move(call)), ready_at_(cluster.now()) {}
+  simulated_backup(const simulation& sim, std::shared_ptr<node_cluster::admin_call> call)
+      : sim_(sim), call_(std::move(call)), ready_at_(sim.now()) {}
 
-  bool has_room() const override { return cluster_.now() >= ready_at_; }
+  bool has_room() const override { return sim_.now() >= ready_at_; }
   bool has_failed() const override { return call_->reply.has_value(); }
   void restart() override { call_->backup.clear(); }
   void write(std::string part) override {
     call_->backup += part;
-    ready_at_ = cluster_.now() + std::chrono::milliseconds(1);
+    ready_at_ = sim_.now() + std::chrono::milliseconds(1);
   }
   void complete(log_index index) override {
     call_->reply = {outcome::ok, fmt::format("has the state at index {}", index.value)};
@@ -28,7 +28,7 @@ class simulated_backup final : public actors::backup_sink {
   void fail(std::string reason) override { call_->reply = {outcome::no_effect, std::move(reason)}; }
 
  private:
-  const virtual_cluster& cluster_;
+  const simulation& sim_;
   std::shared_ptr<node_cluster::admin_call> call_;
   instant ready_at_;
 };
@@ -51,10 +51,10 @@ reply node_cluster::with_state(replica_id at, state_function function, freshness
 
 /// It is no tracked request, because `verify` takes each of those to be linearizable.
 reply node_cluster::read_stale(replica_id at, const command& cmd) {
-  controlled_node(at);
+  sim_.controlled(at);
   check_usage(!cmd.empty(), "a command must have a name");
   check_request_size({{}, cmd}, "read_stale");
-  if (!programs_[installed(at)].initial_state->is_read(cmd))
+  if (!initial_states_[installed(at)]->is_read(cmd))
     return {outcome::no_effect, actors::write_cannot_be_stale};
   const auto call =
       submit_admin(at, {.command = cmd, .is_read = true, .wanted = freshness::stale}, "read_stale");
@@ -65,7 +65,7 @@ reply node_cluster::read_stale(replica_id at, const command& cmd) {
 }
 
 void node_cluster::on_status(std::function<void(replica_id, const node_status&)> callback) {
-  set_hook(on_status_, std::move(callback));
+  sim_.loop().set_hook(on_status_, std::move(callback));
 }
 
 // ---- backups
@@ -73,9 +73,9 @@ void node_cluster::on_status(std::function<void(replica_id, const node_status&)>
 std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_backup(replica_id at, call_name call) {
   const auto result = std::make_shared<admin_call>();
   const auto task = std::make_shared<actors::state_task>();
-  task->backup = std::make_shared<simulated_backup>(*this, result);
+  task->backup = std::make_shared<simulated_backup>(sim_, result);
   submit_admin(at, {.is_read = true, .task = task}, call, result);
-  backups_.push_back({next_timestamp(), machines_[at.value].program, result});
+  backups_.push_back({requests_.next_timestamp(now()), machines_[at.value].program, result});
   return result;
 }
 
@@ -99,12 +99,12 @@ loaded_state node_cluster::load_backup(const std::string& file) const {
 // ---- restores
 
 void node_cluster::restore_first_node(loaded_state state) {
-  auto& first = find(ids().front());
+  auto& first = sim_.at(ids().front());
   virtual_disk files = first.storage.disk->copy();
-  actors::write_restored_directory(files, identity_of(first.id), settings().make_state, std::move(state),
-                                   small_segments);
-  change_member(first, first.id);
-  restore_disk(first.id, std::move(files));
+  actors::write_restored_directory(files, identity_of(first.id), programs_.back().make_state,
+                                   std::move(state), small_segments);
+  first.change_member(first.id);
+  first.restore_disk(std::move(files));
 }
 
 } // namespace troupe::testkit

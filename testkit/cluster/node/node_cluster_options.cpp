@@ -89,6 +89,7 @@ cluster_setup& complete_for_nodes(cluster_setup& options) {
   check_duration("the timeout", options.timeout, std::chrono::milliseconds(1), max_delay, "option timeout");
   check_duration("the time", options.max_call_time, std::chrono::milliseconds(1), max_delay,
                  "option max_call_time");
+  check_router_options(options.router);
   options.durable = options.syncs_in_background = true;
   if (options.restored)
     prepare_restore(options);

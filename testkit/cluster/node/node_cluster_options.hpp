@@ -1,7 +1,7 @@
 #pragma once
 // Turns the options of a test_cluster into those of a cluster of nodes.
 
-#include "testkit/cluster/clients/networked_cluster.hpp"
+#include "testkit/cluster/clients/client_cluster.hpp"
 
 namespace troupe::testkit {
 

@@ -10,14 +10,12 @@ namespace troupe::testkit {
 std::size_t node_cluster::add_program(state_machine_factory make_state, std::uint32_t version,
                                       call_name call) {
   check_usage(version > 0, "versions begin at 1", call);
-  installed_program added{{checked_factory(std::move(make_state), call), version}};
-  {
-    const caller_scope scope(*this, caller::actor);
-    added.initial_state = added.make_state();
-  }
+  replay::program added{checked_factory(std::move(make_state), call), version};
+  const event_loop::caller_scope scope(sim_.loop());
+  initial_states_.push_back(added.make_state());
   if (!machines_.empty() && (is_restored_ || cluster_version() > first_version_))
     for (const auto id : ids())
-      added.start = std::max(added.start, stored(id).snapshot_index());
+      added.start = std::max(added.start, sim_.at(id).storage.durable.load().snapshot_index());
   programs_.push_back(std::move(added));
   return programs_.size() - 1;
 }
@@ -25,13 +23,13 @@ std::size_t node_cluster::add_program(state_machine_factory make_state, std::uin
 void node_cluster::install(replica_id id, std::size_t program) {
   const auto version = programs_.at(program).version;
   if (std::exchange(machines_.at(id.value).program, program) != program)
-    trace_note("fault", fmt::format("{}: gets another program, of version {}", traced_name(id), version));
+    sim_.at(id).trace_fault(fmt::format("gets another program, of version {}", version));
   latest_program_ = program;
 }
 
 void node_cluster::restart(replica_id id, state_machine_factory make_state, std::uint32_t version) {
-  check_may_run();
-  find(id);
+  sim_.loop().check_may_run();
+  sim_.at(id);
   const auto program = add_program(std::move(make_state), version, "restart");
   shut_down(id);
   install(id, program);
@@ -46,7 +44,7 @@ std::uint32_t node_cluster::cluster_version() const {
 /// Returns whether the node was right to stop.
 bool node_cluster::on_older_program(replica_id id) {
   if (on_refusal_)
-    schedule_at(now(), [this, id] { on_refusal_(id); });
+    sim_.schedule_at(now(), [this, id] { on_refusal_(id); });
   return program_of(id).version < cluster_version();
 }
 

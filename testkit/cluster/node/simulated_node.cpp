@@ -8,8 +8,8 @@
 
 namespace troupe::testkit {
 
-node_cluster::simulated_node::simulated_node(node_cluster& cluster, virtual_node& machine)
-    : cluster_(cluster), host_(machine), runtime_(make_setup(), *machine.storage.disk, *this) {
+node_cluster::simulated_node::simulated_node(node_cluster& cluster, machine& host)
+    : cluster_(cluster), host_(host), runtime_(make_setup(), *host.storage.disk, *this) {
   runtime_.start();
 }
 
@@ -29,24 +29,22 @@ node_cluster::simulated_node::~simulated_node() {
 actors::node_runtime_setup node_cluster::simulated_node::make_setup() {
   return {.identity = cluster_.identity_of(host_.id),
           .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
-          .raft_thread = cluster_.scheduler(),
-          .applier_thread = cluster_.scheduler(),
+          .raft_thread = sim_.loop().scheduler(),
+          .applier_thread = sim_.loop().scheduler(),
           .make_state = cluster_.program_of(host_.id).make_state,
           .host = actors::with_clock_lag(make_host(), *host_.storage.disk),
-          .raft = cluster_.next_raft_options(),
-          .snapshots = {cluster_.settings().router.snapshot_after_bytes,
-                        cluster_.settings().router.snapshot_chunk_bytes},
+          .raft = sim_.next_raft_options(),
+          .snapshots = cluster_.snapshots_,
           .timeout = cluster_.request_timeout_,
           .max_call_time = cluster_.max_call_time_,
           .founding_delay = cluster_.founding_delay_,
-          .after_step = [this](const raft::core& core,
-                               const raft::effects& effects) { cluster_.after_step(host_, core, effects); },
+          .after_step = std::bind_front(&machine::after_step, &host_),
           .after_call = [this](actors::state_call kind) { take_time(kind); }};
 } // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the result owns the host's clock
 
 /// To a node, a step of the log clocks looks as if all machines had been suspended.
 actors::host node_cluster::simulated_node::make_host() {
-  auto services = cluster_.make_host(host_);
+  auto services = host_.make_host();
   services.wall_clock = [this, unstepped = services.wall_clock] {
     return wall_time{unstepped().ms + cluster_.log_clock_steps_.count()};
   };
@@ -62,7 +60,7 @@ void node_cluster::simulated_node::take_time(actors::state_call kind) {
                     : kind == actors::state_call::load_part ? times.load_part
                                                             : times.load;
   if (time > duration::zero())
-    cluster_.keep_router_busy(host_, time);
+    host_.keep_router_busy(time);
 }
 
 std::uint64_t node_cluster::simulated_node::checksum() const {
@@ -72,7 +70,7 @@ std::uint64_t node_cluster::simulated_node::checksum() const {
 void node_cluster::simulated_node::on_shut_down() try {
   runtime_.store_checkpoint();
 } catch (const disk::disk_error& error) { // it loses no data
-  make_host().log(actors::log_level::warning, error.what());
+  host_.log(actors::log_level::warning, error.what());
 }
 
 // ---- input
@@ -85,15 +83,15 @@ void node_cluster::simulated_node::input(std::function<void()> action) {
 }
 
 void node_cluster::simulated_node::run(const std::function<void()>& action) {
-  if (!host_.is_alive)
+  if (!host_.is_alive())
     return;
   const bool was_founding = actors() == nullptr;
   {
-    const caller_scope scope(cluster_, caller::actor);
+    const event_loop::caller_scope scope(sim_.loop());
     action();
   }
   if (was_founding && actors())
-    cluster_.on_actors_started(host_);
+    host_.on_actors_started();
 }
 
 void node_cluster::simulated_node::read_queued_input() {
@@ -102,15 +100,14 @@ void node_cluster::simulated_node::read_queued_input() {
     run(queued_input_.front().first);
   }
   if (has_unannounced_status_)
-    cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });
-  cluster_.run_until_idle(); // last, because the node may crash meanwhile, which destroys this object
+    host_.schedule_after({}, [this] { announce_status(); });
+  sim_.loop().run_until_idle(); // last, because the node may crash meanwhile, which destroys this object
 }
 
 void node_cluster::simulated_node::schedule(duration delay, std::function<void()> action) {
   const trace::context_scope unrelated({});
-  cluster_.schedule_for(host_.id,
-                        std::max(host_.clock.from_local(now() + delay), cluster_.now() + delay / 100),
-                        [this, due = std::move(action)] { input(due); });
+  host_.schedule_after(std::max(host_.clock.from_local(now() + delay) - sim_.now(), delay / 100),
+                       [this, due = std::move(action)] { input(due); });
 }
 
 // ---- requests
@@ -123,16 +120,16 @@ class node_cluster::simulated_node::call final : public actors::caller {
       : node_(node), result_(std::move(result)), is_backup_(is_backup) {}
 
   void deliver(reply result) override {
-    if (!node_.host_.is_alive || (is_backup_ && result.outcome == outcome::ok))
+    if (!node_.host_.is_alive() || (is_backup_ && result.outcome == outcome::ok))
       return;
     if (result_) {
       result_->reply = std::move(result);
     } else if (node_.pending_.erase(number_) > 0) {
       node_.cluster_.complete(number_, std::move(result));
     } else {
-      node_.cluster_.add_violation(fmt::format("one reply per request: {} has answered {} again",
-                                               to_string(node_.host_.id),
-                                               node_.cluster_.requests_[number_].mid));
+      node_.sim_.add_violation(fmt::format("one reply per request: {} has answered {} again",
+                                           to_string(node_.host_.id),
+                                           node_.cluster_.requests_.all[number_].mid));
     }
   }
   void deliver_comparison(state_comparison result) override {
@@ -147,7 +144,7 @@ class node_cluster::simulated_node::call final : public actors::caller {
 };
 
 std::string node_cluster::simulated_node::submit(request_number number) {
-  const auto& cmd = cluster_.requests_[number].command;
+  const auto& cmd = cluster_.requests_.all[number].command;
   actors::submission request{cmd, cluster_.is_read_for_its_node(number)};
   auto mid = accept(request, std::make_shared<call>(*this, number));
   pending_.insert(number);
@@ -173,8 +170,8 @@ std::string node_cluster::simulated_node::accept(actors::submission& request, st
 }
 
 void node_cluster::simulated_node::pass_on(actors::submission request) {
-  cluster_.schedule_for(host_.id, cluster_.now(),
-                        [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
+  host_.schedule_after({},
+                       [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
 }
 
 /// The callback runs outside the actors, so that it may use the cluster.
@@ -182,12 +179,12 @@ void node_cluster::simulated_node::on_status(const node_status& status) {
   status_ = status;
   if (!cluster_.on_status_ || std::exchange(announced_, actors::without_indexes(status)) == announced_)
     return;
-  cluster_.schedule_for(host_.id, cluster_.now(), [this] { announce_status(); });
+  host_.schedule_after({}, [this] { announce_status(); });
 }
 
 void node_cluster::simulated_node::announce_status() {
-  has_unannounced_status_ = host_.paused;
-  if (const auto callback = cluster_.on_status_; callback && !host_.paused)
+  has_unannounced_status_ = host_.is_paused();
+  if (const auto callback = cluster_.on_status_; callback && !host_.is_paused())
     callback(host_.id, node_status(status()));
 }
 
@@ -198,32 +195,31 @@ actors::storage& node_cluster::simulated_node::open_log(const disk::log_identity
   if (!disk::file_exists(*host_.storage.disk,
                          disk::identity_name)) // a virtual_log would create it only later
     disk::disk_log(*host_.storage.disk, identity, small_segments).take_recovered_state();
-  return cluster_.open_log(host_, identity.cluster_name);
+  return host_.open_log(identity.cluster_name);
 }
 
 void node_cluster::simulated_node::trace_change(const std::string& line) {
-  if (auto* const recorder = cluster_.recorder())
-    recorder->record_event("members", to_string(host_.member), line, cluster_.now());
+  sim_.trace().event("members", to_string(host_.member), line);
 }
 
 void node_cluster::simulated_node::on_sending(replica_id to, const peer_message& message) {
-  if (host_.is_alive)
-    cluster_.check_message(host_, to, message);
+  if (host_.is_alive())
+    host_.check_message(to, message);
 }
 
 void node_cluster::simulated_node::on_receiving(const actors::peer_events& events) {
   for (const auto& event : events.list)
     if (const auto* const received = std::get_if<raft::received>(&event))
-      cluster_.stickiness_checker().on_receive(host_.member, *received);
+      sim_.checks().leases.on_receive(host_.member, *received);
     else if (const auto* const closed = std::get_if<raft::connection_closed>(&event))
-      cluster_.stickiness_checker().on_connection_closed(host_.member, closed->peer);
+      sim_.checks().leases.on_connection_closed(host_.member, closed->peer);
 }
 
 // ---- connections
 
 /// Takes a round trip, or fails after a second if the link is cut.
 void node_cluster::simulated_node::dial(const actors::endpoint& peer, const actors::dial_hints&) {
-  const auto& links = cluster_.network_;
+  const auto& links = sim_.links();
   const auto self = host_.id, other = cluster_.machine_at(peer.address);
   if (links.is_cut(self, other) || links.is_cut(other, self))
     return schedule(std::chrono::seconds(1),
@@ -240,7 +236,7 @@ void node_cluster::simulated_node::finish_dial(const actors::endpoint& peer) {
   const auto own_end = make_end(other);
   const auto remote_end = remote->make_end(host_.id);
   virtual_connection::join(own_end, remote_end);
-  cluster_.schedule_for(other, cluster_.now(), [remote, remote_end] {
+  remote->host_.schedule_after({}, [remote, remote_end] {
     remote->input([remote, remote_end] { remote->runtime_.peers().on_accepted(remote_end); });
   });
   runtime_.peers().on_dialed(peer, own_end);
@@ -249,9 +245,9 @@ void node_cluster::simulated_node::finish_dial(const actors::endpoint& peer) {
 /// The destructor closes the result, which then no longer refers to this object.
 std::shared_ptr<virtual_connection> node_cluster::simulated_node::make_end(replica_id remote) {
   std::erase_if(ends_, [](const auto& end) { return end.expired() || end.lock()->is_closed(); });
-  auto end = std::make_shared<virtual_connection>(*cluster_.medium_, host_.id, remote, [this](auto action) {
-    input([this, due = std::move(action)] { due(runtime_.peers()); });
-  });
+  auto end = std::make_shared<virtual_connection>(
+      sim_, cluster_.requests_queued_twice_, host_.id, remote,
+      [this](auto action) { input([this, due = std::move(action)] { due(runtime_.peers()); }); });
   ends_.push_back(end);
   return end;
 }

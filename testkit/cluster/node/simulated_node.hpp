@@ -8,17 +8,16 @@
 
 namespace troupe::testkit {
 
-class node_cluster::simulated_node final : public node_process, actors::node_host {
+class node_cluster::simulated_node final : public simulated_process, actors::node_host {
  public:
   /// @throws disk::disk_error if the node refuses to start
-  simulated_node(node_cluster& cluster, virtual_node& machine);
+  simulated_node(node_cluster& cluster, machine& host);
   /// Closes the connections, and leaves the pending requests without a known outcome.
   ~simulated_node() override;
 
   actors::actor_group* actors() override { return runtime_.actors(); }
   std::uint64_t checksum() const override;
   void read_queued_input() override;
-  void on_idle() override {}
   void on_shut_down() override;
 
   /// Submits a tracked request, and returns its MID.
@@ -33,11 +32,11 @@ class node_cluster::simulated_node final : public node_process, actors::node_hos
  private:
   class call;
 
-  instant now() override { return host_.clock.to_local(cluster_.now()); }
+  instant now() override { return host_.clock.to_local(sim_.now()); }
   void schedule(duration delay, std::function<void()> action) override;
   void dial(const actors::endpoint& peer, const actors::dial_hints&) override;
   actors::storage& open_log(const disk::log_identity& identity) override;
-  trace::recorder* open_trace(const disk::log_identity&) override { return cluster_.recorder(); }
+  trace::recorder* open_trace(const disk::log_identity&) override { return sim_.trace().recorder(); }
   void on_status(const node_status& status) override;
   void trace_change(const std::string& line) override;
   void on_sending(replica_id to, const peer_message& message) override;
@@ -57,7 +56,8 @@ class node_cluster::simulated_node final : public node_process, actors::node_hos
   void run(const std::function<void()>& action);
 
   node_cluster& cluster_;
-  virtual_node& host_;
+  simulation& sim_ = cluster_.sim_;
+  machine& host_;
   std::deque<std::pair<std::function<void()>, trace::context>> queued_input_;
   std::vector<std::weak_ptr<virtual_connection>> ends_;
   std::set<request_number> pending_;

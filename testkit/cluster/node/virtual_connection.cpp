@@ -48,15 +48,16 @@ std::size_t virtual_connection::send(const actors::frames::frame& message) {
   std::string bytes;
   actors::frames::encode(bytes, message);
   const auto size = bytes.size();
-  if (is_closed() || is_reset_ || !medium_.cluster.is_alive(own_))
+  if (is_closed() || is_reset_ || !sim_.is_alive(own_))
     return size;
   const auto* const node = std::get_if<actors::frames::for_node>(&message);
   const auto* const request = node ? std::get_if<node_request>(&node->message) : nullptr;
   // Each term needs its own copy.
   const auto mid =
-      request ? fmt::format("{} {}", request->id.mid, medium_.cluster.core(own_).term().value) : "";
+      request ? fmt::format("{} {}", request->id.mid, sim_.at(own_).running_actors().core().term().value)
+              : "";
   if (request && std::ranges::find(queue_, mid, &queued_frame::mid) != queue_.end())
-    ++medium_.requests_queued_twice;
+    ++queued_twice_;
   queued_bytes_ += size;
   queue_.push_back(
       {std::make_shared<const std::string>(std::move(bytes)), traced_type(message), trace::current, mid});
@@ -71,7 +72,7 @@ void virtual_connection::transmit() {
 
 void virtual_connection::transmit_at(instant when) {
   is_waiting_ = true;
-  medium_.cluster.schedule_at(when, [self = shared_from_this()] {
+  sim_.schedule_at(when, [self = shared_from_this()] {
     self->is_waiting_ = false;
     self->transmit();
   });
@@ -81,40 +82,41 @@ void virtual_connection::transmit_at(instant when) {
 bool virtual_connection::transmit_piece() {
   const auto [frame, type, cause, mid] = queue_.front();
   const trace::context_scope trace_scope(cause); // the send is the cause of this delivery only
-  const auto now = medium_.cluster.now();
-  const auto bandwidth = medium_.network.quality(own_, remote_).bandwidth;
+  const auto now = sim_.now();
+  const auto bandwidth = sim_.links().quality(own_, remote_).bandwidth;
   const auto piece =
       std::string_view(*frame).substr(sent_of_first_, bandwidth > 0 ? max_piece_bytes : SIZE_MAX);
-  medium_.network.send(own_, remote_, piece, now);
-  if (medium_.network.current_arrival() == never) {
-    medium_.trace(own_, remote_, type, frame->size(),
-                  medium_.network.is_cut(own_, remote_) ? "partitioned" : "lost", never);
+  const auto sent = sim_.network().send(own_, remote_, piece, now);
+  sim_.report_delivery(own_, remote_, piece, sent.status);
+  if (sent.arrival == never) {
+    if (!type.empty())
+      sim_.trace_frame(own_, remote_, type, frame->size(), to_string(sent.status), never);
     transmit_at(now + retransmission_timeout);
     return false;
   }
-  last_arrival_ = std::max(last_arrival_, medium_.network.current_arrival());
+  last_arrival_ = std::max(last_arrival_, sent.earliest());
   queued_bytes_ -= piece.size();
   sent_of_first_ += piece.size();
   const bool is_last = sent_of_first_ == frame->size();
   if (is_last) {
-    medium_.trace(own_, remote_, type, frame->size(), is_silent_ ? "lost" : "sent",
-                  is_silent_ ? never : last_arrival_);
+    if (!type.empty())
+      sim_.trace_frame(own_, remote_, type, frame->size(), is_silent_ ? "lost" : "sent",
+                       is_silent_ ? never : last_arrival_);
     queue_.pop_front();
     sent_of_first_ = 0;
   }
   if (!is_silent_)
-    medium_.cluster.schedule_at(last_arrival_, [&medium = medium_, from = own_, to = remote_,
-                                                sender = weak_from_this(), receiver = other_end_,
-                                                label = type, bytes = piece.size(), partial = sent_of_first_,
-                                                whole = is_last ? frame : nullptr] {
+    sim_.schedule_at(last_arrival_, [&sim = sim_, from = own_, to = remote_, sender = weak_from_this(),
+                                     receiver = other_end_, label = type, bytes = piece.size(),
+                                     partial = sent_of_first_, whole = is_last ? frame : nullptr] {
       if (const auto end = receiver.lock(); end && !end->is_closed() && !end->is_reset_)
         end->receive(bytes, partial, whole);
-      else if (whole)
-        medium.trace(from, to, label, whole->size(), medium.cluster.is_alive(to) ? "lost" : "dead", never);
+      else if (whole && !label.empty())
+        sim.trace_frame(from, to, label, whole->size(), sim.is_alive(to) ? "lost" : "dead", never);
       // A machine that runs answers with a reset if it no longer has the connection.
       if (const auto end = receiver.lock();
-          (!end || end->is_closed()) && medium.cluster.is_alive(to) && !medium.network.is_cut(to, from))
-        medium.cluster.schedule_at(medium.cluster.now() + medium.network.quality(to, from).delay, [sender] {
+          (!end || end->is_closed()) && sim.is_alive(to) && !sim.links().is_cut(to, from))
+        sim.schedule_at(sim.now() + sim.links().quality(to, from).delay, [sender] {
           if (const auto remaining = sender.lock())
             remaining->report_closed();
         });
@@ -139,8 +141,7 @@ void virtual_connection::receive(std::size_t bytes, std::size_t partial_bytes,
       received.push_back(std::move(*decoded));
     if (error.empty())
       return peers.on_read(*self, std::move(received), bytes, partial_bytes);
-    self->medium_.cluster.add_violation(
-        fmt::format("{} sent a malformed message: {}", to_string(self->remote_), error));
+    self->sim_.add_violation(fmt::format("{} sent a malformed message: {}", to_string(self->remote_), error));
     peers.on_closed(*self, error);
   });
 }
@@ -157,11 +158,11 @@ void virtual_connection::close(bool tells_remote) {
   if (!std::exchange(input_, nullptr))
     return;
   queue_.clear();
-  const auto now = medium_.cluster.now();
-  const bool arrives = tells_remote && !is_silent_ && !medium_.network.is_cut(own_, remote_);
+  const auto now = sim_.now();
+  const bool arrives = tells_remote && !is_silent_ && !sim_.links().is_cut(own_, remote_);
   const auto delay =
-      arrives ? medium_.network.quality(own_, remote_).delay : actors::peer_connections::peer_timeout;
-  medium_.cluster.schedule_at(std::max(last_arrival_, now + delay), [receiver = other_end_] {
+      arrives ? sim_.links().quality(own_, remote_).delay : actors::peer_connections::peer_timeout;
+  sim_.schedule_at(std::max(last_arrival_, now + delay), [receiver = other_end_] {
     if (const auto end = receiver.lock())
       end->report_closed();
   });
@@ -171,7 +172,7 @@ void virtual_connection::reset() {
   for (const auto& end : {shared_from_this(), other_end_.lock()})
     if (end && !std::exchange(end->is_reset_, true)) {
       end->queue_.clear();
-      medium_.cluster.schedule_at(medium_.cluster.now(), [end] { end->report_closed(); });
+      sim_.schedule_at(sim_.now(), [end] { end->report_closed(); });
     }
 }
 

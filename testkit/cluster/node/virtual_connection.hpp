@@ -3,23 +3,11 @@
 // sent again after 200 ms, so a lossy or cut link stalls a connection until it heals, or the node gives up.
 
 #include "actors/node/network/peer_connections.hpp"
-#include "testkit/cluster/simulation/virtual_cluster.hpp"
-#include "testkit/cluster/simulation/virtual_network.hpp"
+#include "testkit/cluster/simulation/simulation.hpp"
 
 #include <deque>
 
 namespace troupe::testkit {
-
-/// What the connections of one cluster share.
-struct connection_medium {
-  virtual_cluster& cluster;
-  virtual_network& network;
-  /// Records what has happened to a frame, in the trace.
-  std::function<void(replica_id from, replica_id to, std::string_view type, std::size_t bytes,
-                     std::string_view status, instant arrival)>
-      trace;
-  mutable std::size_t requests_queued_twice = 0;
-};
 
 /// One end of a connection.
 class virtual_connection final : public actors::connection,
@@ -28,8 +16,10 @@ class virtual_connection final : public actors::connection,
   /// Runs a function on the process that owns this end, as soon as that reads its sockets.
   using input_queue = std::function<void(std::function<void(actors::peer_connections&)>)>;
 
-  virtual_connection(const connection_medium& medium, replica_id own, replica_id remote, input_queue input)
-      : medium_(medium), own_(own), remote_(remote), input_(std::move(input)) {}
+  /// @param queued_twice  counts the requests that are queued while the connection still holds a copy
+  virtual_connection(simulation& sim, std::size_t& queued_twice, replica_id own, replica_id remote,
+                     input_queue input)
+      : sim_(sim), queued_twice_(queued_twice), own_(own), remote_(remote), input_(std::move(input)) {}
   static void join(const std::shared_ptr<virtual_connection>& a,
                    const std::shared_ptr<virtual_connection>& b);
 
@@ -71,7 +61,8 @@ class virtual_connection final : public actors::connection,
   void receive(std::size_t bytes, std::size_t partial_bytes, const std::shared_ptr<const std::string>& frame);
   void report_closed();
 
-  const connection_medium& medium_;
+  simulation& sim_;
+  std::size_t& queued_twice_;
   replica_id own_, remote_;
   input_queue input_; ///< null once this end is closed
   std::weak_ptr<virtual_connection> other_end_;

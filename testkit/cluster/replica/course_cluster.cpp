@@ -20,27 +20,22 @@ constexpr duration fail_backoff = std::chrono::milliseconds(100);
 } // namespace
 
 course_cluster::course_cluster(cluster_setup options)
-    : networked_cluster(options, virtual_network::traffic::datagrams,
-                        [this](replica_id, replica_id to, std::string bytes, instant when) {
-                          schedule_delivery(to, std::move(bytes), when);
-                        }),
-      checks_datagrams_(!options.sends_any_command) {
+    : replicas_(take_simulation_options(options, {}),
+                {.router = options.router, .transport = options.transport, .make_state = options.make_state}),
+      checker_(sim_, requests_, options, options.description,
+               [this](replica_id id) -> state_machine& { return state(id).inner(); }),
+      rng_(options.seed, client_rng_stream), checks_datagrams_(!options.sends_any_command) {
   check_usage(options.timeout == cluster_options{}.timeout &&
                   options.max_call_time == cluster_options{}.max_call_time,
               "a course replica has neither timeout nor max_call_time", "option wire");
   check_usage(options.version == 1, "only nodes have versions", "option version");
   check_usage(!options.restored, "only nodes can be restored", "option restored");
-  if (recorder())
-    network().on_take([this](const auto& message) {
+  if (sim_.trace().recorder())
+    sim_.network().on_take([this](const auto& message) {
       taken_numbers_[{message.to, message.bytes}] = message.number;
     });
-  on_send([this](replica_id from, std::string_view bytes) { route(from, bytes); });
+  replicas_.on_send([this](replica_id from, std::string_view bytes) { route(from, bytes); });
   connect_and_start(options);
-}
-
-void course_cluster::disconnect() {
-  on_send(nullptr);
-  networked_cluster::disconnect();
 }
 
 // ---- messages
@@ -61,28 +56,28 @@ void course_cluster::deliver(const network_links::held_message& message, instant
 }
 
 void course_cluster::drop(std::uint64_t number) {
-  const auto message = network_.take(number);
+  const auto message = network().take(number);
   const trace::context_scope trace_scope(cause_of_held(number));
-  trace_drop(message.to, message.bytes, "lost");
+  replicas_.trace_drop(message.to, message.bytes, "lost");
 }
 
 void course_cluster::schedule_delivery(replica_id to, std::string bytes, instant when) {
   if (!is_client(to))
-    return replica_cluster::deliver(to, std::move(bytes), when);
+    return replicas_.deliver(to, std::move(bytes), when);
   std::string error;
   auto reply = json::parse_envelope(bytes, error);
   check_usage(reply && reply->dst == to, "the bytes are not a reply to this client", "deliver");
-  schedule_at(when, [this, parsed = std::move(*reply)] { on_reply(parsed); });
+  sim_.schedule_at(when, [this, parsed = std::move(*reply)] { on_reply(parsed); });
 }
 
 void course_cluster::route(replica_id from, std::string_view bytes) {
   std::string error;
   const auto message = json::parse_envelope(bytes, error);
   if (!message)
-    return add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
+    return sim_.add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
   if (message->kind == json::message_kind::hello)
     return;
-  if (message->dst != no_replica && !is_client(message->dst) && node_of(message->dst) == no_replica)
+  if (message->dst != no_replica && !is_client(message->dst) && sim_.node_of(message->dst) == no_replica)
     return; // the answer to a message that the test has forged
   if (message->dst != no_replica)
     return transmit(from, message->dst, bytes);
@@ -94,26 +89,30 @@ void course_cluster::route(replica_id from, std::string_view bytes) {
 /// Scopes the trace context, so that the send is recorded as the cause of this delivery only.
 void course_cluster::transmit(replica_id from, replica_id to, std::string_view bytes) {
   const trace::context_scope trace_scope(trace::current);
-  network_.send(from, to, bytes, now());
+  const auto sent = sim_.network().send(from, to, bytes, now());
+  if (sim_.trace().recorder())
+    trace_transit(from, to, bytes, sent);
+  sim_.report_delivery(from, to, bytes, sent.status);
+  for (const auto arrival : {sent.arrival, sent.copy_arrival})
+    if (arrival != never)
+      schedule_delivery(to, std::string(bytes), arrival);
 }
 
-void course_cluster::trace_delivery_status(replica_id from, replica_id to, std::string_view bytes,
-                                           delivery_status status) {
+void course_cluster::trace_transit(replica_id from, replica_id to, std::string_view bytes,
+                                   virtual_network::transit sent) {
   auto labels = labels_of(bytes);
   if (!is_client(from) && !is_client(to))
     labels.mid = labels.key = "";
-  recorder()->record_event({to_string(from), to_string(to), to_string(status), labels.type, labels.mid,
-                            bytes.size(), labels.key, network_.current_arrival()},
-                           now());
+  sim_.trace().recorder()->record_event({to_string(from), to_string(to), to_string(sent.status), labels.type,
+                                         labels.mid, bytes.size(), labels.key, sent.earliest()},
+                                        now());
   if (is_client(from))
-    request_records_.try_emplace(labels.mid, trace::current);
-  if (status == delivery_status::held)
-    held_causes_[network_.held_view().back().number] = trace::current;
+    requests_.records.try_emplace(labels.mid, trace::current);
+  if (sent.status == delivery_status::held)
+    held_causes_[sim_.network().held_view().back().number] = trace::current;
 }
 
 // ---- clients
-
-replica_id course_cluster::random_replica() { return rng_.pick(ids()); }
 
 void course_cluster::check_request_size(const client_request& request, call_name call) const {
   check_entry_size(request.command, raft::encoded_bytes(encode_request(request)), call);
@@ -121,7 +120,7 @@ void course_cluster::check_request_size(const client_request& request, call_name
     return;
   check_usage(std::ranges::all_of(request.command.args(), is_utf8),
               "wire_format::course_json carries only UTF-8", call);
-  if (const auto error = json::check_request_size(request, settings().transport.max_datagram_bytes);
+  if (const auto error = json::check_request_size(request, replicas_.settings().transport.max_datagram_bytes);
       !error.empty())
     throw_usage_error(call, error);
 }
@@ -129,7 +128,7 @@ void course_cluster::check_request_size(const client_request& request, call_name
 request_number course_cluster::register_request(command cmd, replica_id client, retry_policy retry,
                                                 call_name call) {
   const auto request_no = track(std::move(cmd), client, retry, call);
-  by_mid_.emplace(requests_[request_no].mid, request_no);
+  requests_.by_mid.emplace(requests_.all[request_no].mid, request_no);
   return request_no;
 }
 
@@ -137,21 +136,21 @@ request_number course_cluster::send_request(command cmd, replica_id client, repl
                                             call_name call) {
   const auto request_no = register_request(std::move(cmd), client, retry, call);
   if (to == no_replica)
-    to = leader_hints_.contains(client) ? leader_hints_[client] : random_replica();
+    to = leader_hints_.contains(client) ? leader_hints_[client] : rng_.pick(ids());
   try_send(request_no, to);
   return request_no;
 }
 
 void course_cluster::try_send(request_number request_no, replica_id to) {
-  const auto& tracked = requests_[request_no];
+  const auto& tracked = requests_.all[request_no];
   if (!tracked.replied_at && tracked.attempts < tracked.retry.max_attempts)
     resend(request_no, to);
 }
 
 void course_cluster::resend(request_number request_no, replica_id to) {
   request(request_no, "resend");
-  controlled_node(to);
-  auto& tracked = requests_[request_no];
+  sim_.controlled(to);
+  auto& tracked = requests_.all[request_no];
   ++tracked.attempts;
   tracked.last_target = to;
   const auto hint = leader_hints_.find(tracked.client);
@@ -164,19 +163,19 @@ void course_cluster::resend(request_number request_no, replica_id to) {
 
 /// Retries on a random replica, unless the request has been resent or has completed by then.
 void course_cluster::schedule_retry(request_number request_no, duration delay) {
-  schedule_at(now() + delay, [this, request_no, attempts = requests_[request_no].attempts] {
-    if (requests_[request_no].attempts == attempts && !requests_[request_no].replied_at)
-      try_send(request_no, random_replica());
+  sim_.schedule_at(now() + delay, [this, request_no, attempts = requests_.all[request_no].attempts] {
+    if (requests_.all[request_no].attempts == attempts && !requests_.all[request_no].replied_at)
+      try_send(request_no, rng_.pick(ids()));
   });
 }
 
 void course_cluster::on_reply(const json::envelope& reply) {
-  const auto found = reply.mid ? by_mid_.find(*reply.mid) : by_mid_.end();
-  if (found == by_mid_.end() || requests_[found->second].client != reply.dst)
-    return add_violation(fmt::format("{} replied to an unknown request: {} of {}", to_string(reply.src),
-                                     quote(reply.mid.value_or("")), to_string(reply.dst)));
+  const auto found = reply.mid ? requests_.by_mid.find(*reply.mid) : requests_.by_mid.end();
+  if (found == requests_.by_mid.end() || requests_.all[found->second].client != reply.dst)
+    return sim_.add_violation(fmt::format("{} replied to an unknown request: {} of {}", to_string(reply.src),
+                                          quote(reply.mid.value_or("")), to_string(reply.dst)));
   const auto request_no = found->second;
-  auto& tracked = requests_[request_no];
+  auto& tracked = requests_.all[request_no];
   if (reply.leader != no_replica)
     leader_hints_[tracked.client] = reply.leader;
   switch (reply.kind) {
@@ -184,15 +183,15 @@ void course_cluster::on_reply(const json::envelope& reply) {
     ++tracked.ok_replies;
     if (!tracked.replied_at) {
       tracked.outcome = outcome::ok;
-      tracked.replied_at = next_timestamp();
+      tracked.replied_at = requests_.next_timestamp(now());
       tracked.reply = {reply.src, reply.value};
-      if (recorder())
-        request_records_[tracked.mid] = trace::current;
-    } else if (!is_read(tracked.command) && reply.value && tracked.reply->value &&
+      if (sim_.trace().recorder())
+        requests_.records[tracked.mid] = trace::current;
+    } else if (!checker_.is_read(tracked.command) && reply.value && tracked.reply->value &&
                reply.value != tracked.reply->value)
-      add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {} and {}",
-                                tracked.mid, to_string(tracked.client), quote(*tracked.reply->value),
-                                quote(*reply.value)));
+      sim_.add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {} and {}",
+                                     tracked.mid, to_string(tracked.client), quote(*tracked.reply->value),
+                                     quote(*reply.value)));
     return;
   case json::message_kind::redirect:
     ++tracked.redirects;
@@ -202,13 +201,13 @@ void course_cluster::on_reply(const json::envelope& reply) {
     return schedule_retry(request_no, fail_backoff);
   case json::message_kind::hello:
   case json::message_kind::other:
-    return add_violation(fmt::format("{} sent an unexpected message to a client: {}", to_string(reply.src),
-                                     quote(reply.type)));
+    return sim_.add_violation(fmt::format("{} sent an unexpected message to a client: {}",
+                                          to_string(reply.src), quote(reply.type)));
   }
 }
 
 std::optional<std::string> course_cluster::execute_until(command cmd, instant deadline, call_name call) {
-  const auto& tracked = requests_[submit(std::move(cmd), first_client, no_replica, {}, call)];
+  const auto& tracked = requests_.all[submit(std::move(cmd), first_client, no_replica, {}, call)];
   if (!run_until([&] { return tracked.replied_at.has_value(); }, deadline))
     return std::nullopt;
   return tracked.reply->value;
@@ -217,24 +216,25 @@ std::optional<std::string> course_cluster::execute_until(command cmd, instant de
 // ---- verification
 
 std::vector<std::string> course_cluster::find_violations(request_id& current) {
-  compare_replicas();
-  if (!is_replayable(committed()))
+  sim_.compare_replicas();
+  if (!checker_.is_replayable())
     return violations();
   if (auto violation = find_late_retry(current)) // the replay would blame the replies that follow from it
-    return violations_after(std::move(*violation), current);
-  const replay::recorded_run run{observations(), committed(), settings().make_state};
-  if (auto violation = replay::check_invariant(run, invariant_for(run), current))
-    return violations_after(std::move(violation->text), violation->request);
-  return check_replay(run, current);
+    return checker_.violations_after(std::move(*violation), current);
+  const replay::recorded_run run{checker_.observations(), sim_.committed(), replicas_.settings().make_state};
+  if (auto violation = replay::check_invariant(run, checker_.invariant_for(run), current))
+    return checker_.violations_after(std::move(violation->text), violation->request);
+  return checker_.check_replay(run, current);
 }
 
 /// Finds a write that has entered the log again after the replicas had evicted its reply.
 std::optional<std::string> course_cluster::find_late_retry(request_id& current) const {
-  if (requests_.size() <= actors::exactly_once::max_cached_per_client)
+  if (requests().size() <= actors::exactly_once::max_cached_per_client)
     return std::nullopt;
-  actors::exactly_once replayed(settings().make_state, actors::for_course_protocol(settings().router));
+  actors::exactly_once replayed(replicas_.settings().make_state,
+                                actors::for_course_protocol(replicas_.settings().router));
   std::set<request_id> applied;
-  for (const auto& entry : committed()) {
+  for (const auto& entry : sim_.committed()) {
     const auto request = decode_request(*entry);
     if (!request)
       continue;

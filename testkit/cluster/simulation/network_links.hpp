@@ -82,10 +82,11 @@ class network_links {
   /// Calls `changes`. A trace shows only their result.
   void change_at_once(const std::function<void()>& changes);
 
- protected:
+ private:
+  friend class virtual_network;
+
   network_links(std::size_t replicas, bool can_hold, bool has_clients)
       : replicas_(replicas), can_hold_(can_hold), has_clients_(has_clients) {}
-  ~network_links() = default;
 
   bool holds(replica_id from, replica_id to) const {
     return is_client(from) || is_client(to) ? holding_clients_ : holding_;
@@ -93,8 +94,9 @@ class network_links {
   /// Like `cut` with two lists. `call` begins an error message.
   void partition(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside,
                  const char* call);
-
-  void add_replica() { ++replicas_; }
+  void notify_change() const;
+  void check_link(replica_id from, replica_id to, const char* call = __builtin_FUNCTION()) const;
+  void check_has_clients(const char* call) const;
 
   using direction = std::pair<replica_id, replica_id>;
   std::vector<held_message> held_;
@@ -104,12 +106,6 @@ class network_links {
   link_quality client_quality_;
   std::map<direction, link_quality> overrides_;
   std::set<direction> cuts_;
-
- private:
-  void notify_change() const;
-  void check_link(replica_id from, replica_id to, const char* call = __builtin_FUNCTION()) const;
-  void check_has_clients(const char* call) const;
-
   std::size_t replicas_;
   bool can_hold_;
   bool has_clients_;

@@ -36,4 +36,9 @@ void virtual_clock::jump(duration amount, instant now) {
   base_true_time_ = now;
 }
 
+wall_time virtual_clock::wall(instant now) const {
+  constexpr std::chrono::milliseconds epoch{1'700'000'000'000};
+  return {(epoch + std::chrono::floor<std::chrono::milliseconds>(now.since_start) + skew).count()};
+}
+
 } // namespace troupe::testkit

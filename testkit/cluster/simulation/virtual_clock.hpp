@@ -6,7 +6,7 @@
 
 namespace troupe::testkit {
 
-/// A replica's local clock, with a rate and offset relative to true (simulation) time.
+/// A machine's clocks. The monotonic one has a rate and an offset relative to true (simulation) time.
 class virtual_clock : public actors::node_clock {
  public:
   /// Starts without drift or offset.
@@ -18,6 +18,10 @@ class virtual_clock : public actors::node_clock {
   void set_rate(std::int64_t rate, instant now);
   /// Steps the clock forward at true time `now`.
   void jump(duration amount, instant now);
+  /// Returns the Unix time of the wall clock at true time `now`. Neither the rate nor a jump affects it.
+  wall_time wall(instant now) const;
+
+  std::chrono::milliseconds skew{0}; ///< how far the wall clock is ahead
 
  private:
   static constexpr std::int64_t nominal_rate = 1'000'000;

@@ -2,7 +2,7 @@
 
 #include "actors/log_store.hpp"
 #include "testkit/cluster/checkers/recovery_checker.hpp"
-#include "testkit/cluster/simulation/virtual_cluster.hpp"
+#include "testkit/cluster/simulation/simulation.hpp"
 
 #include <fmt/format.h>
 
@@ -21,7 +21,7 @@ raft::stored_state virtual_log::load() {
   const auto copy = read_into_memory(recovered);
   if (const auto loss = check_recovered_state(stored.durable, stored.unsynced, copy, stored.was_full);
       !loss.empty())
-    cluster_.add_violation(fmt::format("durable data survives a crash: {}: {}", to_string(node_.id), loss));
+    sim_.add_violation(fmt::format("durable data survives a crash: {}: {}", to_string(node_.id), loss));
   // After a failed sync, recovery may read unsynced writes from the cache. The power has then failed before
   // it could make them durable.
   if (stored.disk->is_interrupted())
@@ -29,12 +29,12 @@ raft::stored_state virtual_log::load() {
   stored.unsynced.clear();
   stored.was_full = false;
   stored.durable = {};
-  stored.durable.apply({copy.hard_state, copy.snapshot, std::nullopt, copy.entries, copy.commit});
+  stored.durable.apply(as_write(copy));
   return recovered;
 }
 
 void virtual_log::apply(raft::storage_write write) {
-  if (!node_.is_alive)
+  if (!node_.is_alive())
     return;
   if (log_) {
     log_->apply(write);
@@ -45,17 +45,17 @@ void virtual_log::apply(raft::storage_write write) {
 }
 
 std::optional<actors::sync_result> virtual_log::sync(sync_callback on_done) {
-  if (!node_.is_alive)
+  if (!node_.is_alive())
     return std::nullopt;
   on_done_ = std::move(on_done);
   const auto writes = node_.storage.unsynced.size();
   auto stalled = std::exchange(stalled_, std::nullopt);
   auto next = stalled ? pending_sync{log_->retry_batch(std::move(*stalled->batch)), stalled->writes, writes}
                       : pending_sync{log_ ? std::optional(log_->take_batch()) : std::nullopt, writes, writes};
-  if (!syncs_in_background_)
+  if (!sim_.options().syncs_in_background)
     return write(next);
   pending_ = std::move(next);
-  cluster_.schedule_for(node_.id, cluster_.now() + node_.storage.latency, [this, number = ++sync_count_] {
+  node_.schedule_after(node_.storage.latency, [this, number = ++sync_count_] {
     if (number == sync_count_)
       finish_sync();
   });
@@ -65,8 +65,8 @@ std::optional<actors::sync_result> virtual_log::sync(sync_callback on_done) {
 /// Returns nullopt if the process crashes, so that the sync never completes.
 std::optional<actors::sync_result> virtual_log::write(pending_sync& pending) {
   auto& stored = node_.storage;
-  if (stored.fault == node_storage::write_fault::next_fails) {
-    stored.fault = node_storage::write_fault::has_failed;
+  if (stored.fault == machine_storage::write_fault::next_fails) {
+    stored.fault = machine_storage::write_fault::has_failed;
     return actors::sync_result{"Input/output error"};
   }
   actors::sync_result result;
@@ -76,7 +76,7 @@ std::optional<actors::sync_result> virtual_log::write(pending_sync& pending) {
   } catch (const disk::disk_error& error) {
     return actors::sync_result{error.what()};
   }
-  if (!node_.is_alive)
+  if (!node_.is_alive())
     return std::nullopt;
   if (result.is_full) {
     stall(std::move(pending), result);
@@ -100,15 +100,14 @@ void virtual_log::stall(pending_sync pending, const actors::sync_result& result)
     for (auto& write : std::span(stored.unsynced).first(pending.buffered_writes))
       stored.durable.apply({std::exchange(write.hard_state, std::nullopt), nullptr, std::nullopt, {}});
   stalled_ = std::move(pending);
-  if (!syncs_in_background_) // the log store may be suspended when its retry is due
-    cluster_.schedule_for(node_.id, cluster_.now() + 2 * actors::log_store::retry_interval,
-                          [this] { cluster_.schedule_flush(node_); });
+  if (!sim_.options().syncs_in_background) // the log store may be suspended when its retry is due
+    node_.schedule_after(2 * actors::log_store::retry_interval, [this] { node_.schedule_flush(); });
   schedule_background_work();
 }
 
 void virtual_log::finish_sync() {
   auto pending = std::exchange(pending_, std::nullopt);
-  if (const auto result = pending && node_.is_alive ? write(*pending) : std::nullopt)
+  if (const auto result = pending && node_.is_alive() ? write(*pending) : std::nullopt)
     on_done_(*result);
 }
 
@@ -124,14 +123,14 @@ void virtual_log::abort_sync() {
 void virtual_log::close() {
   finish_sync();
   try {
-    if (log_ && node_.is_alive && !node_.storage.disk->has_failed())
+    if (log_ && node_.is_alive() && !node_.storage.disk->has_failed())
       log_->mark_clean_shutdown();
   } catch (const disk::disk_error&) { // NOLINT(bugprone-empty-catch): the marker is optional
   }
 }
 
 void virtual_log::stage_snapshot(raft::snapshot_part part, sync_callback on_done) {
-  if (!node_.is_alive)
+  if (!node_.is_alive())
     return;
   if (!log_)
     return on_done({{}, stager_.write(std::move(part))});
@@ -148,15 +147,15 @@ actors::sync_result virtual_log::write_part(const raft::snapshot_part& part) {
 }
 
 actors::storage_space virtual_log::space() {
-  if (!node_.is_alive || !log_)
+  if (!node_.is_alive() || !log_)
     return {};
   return log_->space();
 }
 
-bool virtual_log::is_stalled() { return node_.is_alive && log_ && log_->is_stalled(); }
+bool virtual_log::is_stalled() { return node_.is_alive() && log_ && log_->is_stalled(); }
 
 actors::room_level virtual_log::room() {
-  return node_.is_alive && log_ ? log_->room() : actors::room_level::ample;
+  return node_.is_alive() && log_ ? log_->room() : actors::room_level::ample;
 }
 
 void virtual_log::keep_snapshot_room(bool is_kept) {
@@ -170,7 +169,7 @@ void virtual_log::keep_catch_up_room(bool is_kept) {
 }
 
 bool virtual_log::has_background_work() const {
-  return node_.is_alive && log_ && (!pending_parts_.empty() || log_->has_compacted_segment());
+  return node_.is_alive() && log_ && (!pending_parts_.empty() || log_->has_compacted_segment());
 }
 
 /// Simulates the disk threads, which write snapshots and remove segments between the log's batches.
@@ -179,12 +178,12 @@ void virtual_log::schedule_background_work() {
   if (!has_background_work() || std::exchange(is_background_work_scheduled_, true))
     return;
   // The latency is read again each second, so that the work resumes when a stalled disk recovers.
-  const auto wait = [this, earliest = cluster_.now() + step_latency](const auto& again) -> void {
-    const auto due = std::max(cluster_.now(), earliest + node_.storage.latency);
-    if (const auto next_check = cluster_.now() + std::chrono::seconds(1); next_check < due)
-      cluster_.schedule_for(node_.id, next_check, [again] { again(again); });
+  const auto wait = [this, earliest = sim_.now() + step_latency](const auto& again) -> void {
+    const auto due = std::max(sim_.now(), earliest + node_.storage.latency);
+    if (const auto next_check = sim_.now() + std::chrono::seconds(1); next_check < due)
+      node_.schedule_after(next_check - sim_.now(), [again] { again(again); });
     else
-      cluster_.schedule_for(node_.id, due, [this] { do_background_work(); });
+      node_.schedule_after(due - sim_.now(), [this] { do_background_work(); });
   };
   wait(wait);
 }
@@ -192,18 +191,18 @@ void virtual_log::schedule_background_work() {
 void virtual_log::do_background_work() {
   is_background_work_scheduled_ = false;
   try {
-    for (; !node_.paused && node_.is_alive && !pending_parts_.empty(); pending_parts_.pop_front())
-      if (const auto result = write_part(pending_parts_.front().first); node_.is_alive)
+    for (; !node_.is_paused() && node_.is_alive() && !pending_parts_.empty(); pending_parts_.pop_front())
+      if (const auto result = write_part(pending_parts_.front().first); node_.is_alive())
         pending_parts_.front().second(result);
-    if (!node_.paused && node_.is_alive && log_->has_compacted_segment())
+    if (!node_.is_paused() && node_.is_alive() && log_->has_compacted_segment())
       log_->remove_compacted_segment();
   } catch (const disk::disk_error& error) {
     (pending_parts_.empty() ? on_done_ : pending_parts_.front().second)({error.what()});
     pending_parts_.clear();
   }
   schedule_background_work();
-  if (!syncs_in_background_) // the log store may be suspended
-    cluster_.flush_storage(node_);
+  if (!sim_.options().syncs_in_background) // the log store may be suspended
+    node_.flush_storage();
 }
 
 } // namespace troupe::testkit

@@ -1,26 +1,24 @@
 #pragma once
-// The log store's backend in a virtual_cluster: the volatile part of a node's storage. Writes that are
+// The log store's backend in a simulation: the volatile part of a node's storage. Writes that are
 // unsynced at a crash may or may not survive.
 
-#include "actors/disk/disk_log.hpp"
-#include "testkit/cluster/simulation/virtual_node.hpp"
+#include "testkit/cluster/simulation/machine_storage.hpp"
+
+#include <deque>
 
 namespace troupe::testkit {
 
-class virtual_cluster;
-
-/// Small sizes, so that a run covers segment rotation, snapshots with several syncs, and replay from disk.
-inline constexpr disk::log_options small_segments{4'096, 512, 2'000};
+class machine;
+class simulation;
 
 /// Lives as long as one incarnation of the node. Uses the real on-disk log if the node has a disk.
 class virtual_log final : public actors::storage {
  public:
-  /// @param syncs_in_background  a sync takes the node's storage latency, during which the log store keeps
-  ///   running. Otherwise it completes at once, and the cluster simulates latency by suspending that actor.
-  virtual_log(virtual_cluster& cluster, virtual_node& node, disk::log_identity identity,
-              bool syncs_in_background)
-      : cluster_(cluster), node_(node), identity_(std::move(identity)),
-        syncs_in_background_(syncs_in_background) {}
+  /// With the option `syncs_in_background`, a sync takes the storage latency, during which the log store
+  /// keeps running. Otherwise it completes at once, and the machine simulates latency by suspending that
+  /// actor.
+  virtual_log(simulation& owner, machine& node, disk::log_identity identity)
+      : sim_(owner), node_(node), identity_(std::move(identity)) {}
 
   raft::stored_state load() override;
   void apply(raft::storage_write write) override;
@@ -53,10 +51,9 @@ class virtual_log final : public actors::storage {
   void do_background_work();
   bool has_background_work() const;
 
-  virtual_cluster& cluster_;
-  virtual_node& node_;
+  simulation& sim_;
+  machine& node_;
   disk::log_identity identity_;
-  bool syncs_in_background_;
   std::optional<disk::disk_log> log_;
   sync_callback on_done_; ///< from the latest sync
   std::optional<pending_sync> pending_;

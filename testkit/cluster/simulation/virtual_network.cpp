@@ -64,26 +64,27 @@ std::string describe_quality(const link_quality& link) {
 std::string virtual_network::describe_cuts(const node_namer& name_of) const {
   std::vector<std::string> phrases;
   for (const bool is_symmetric : {true, false}) {
-    std::map<replica_id, node_set> links;
-    for (const auto& [from, to] : cuts_)
-      if (from != to && cuts_.contains({to, from}) == is_symmetric)
-        links[from].insert(to);
-    add_phrases(phrases, std::move(links), is_symmetric, name_of);
+    std::map<replica_id, node_set> cut;
+    for (const auto& [from, to] : links.cuts_)
+      if (from != to && links.cuts_.contains({to, from}) == is_symmetric)
+        cut[from].insert(to);
+    add_phrases(phrases, std::move(cut), is_symmetric, name_of);
   }
   return fmt::format("{}", fmt::join(phrases, "; "));
 }
 
 std::string virtual_network::describe_qualities(const node_namer& name_of) const {
   std::map<std::string, std::map<replica_id, node_set>> by_quality;
-  for (const auto& [link, params] : overrides_)
+  for (const auto& [link, params] : links.overrides_)
     if (link.first != link.second)
       by_quality[describe_quality(params)][link.first].insert(link.second);
   std::vector<std::string> phrases;
-  for (const auto& [text, links] : by_quality) {
-    add_phrases(phrases, links, false, name_of);
+  for (const auto& [text, affected] : by_quality) {
+    add_phrases(phrases, affected, false, name_of);
     phrases.back() += ": " + (text.empty() ? "intact" : text);
   }
-  for (const auto& [name, params] : {std::pair{"replicas", quality_}, {"clients", client_quality_}})
+  for (const auto& [name, params] :
+       {std::pair{"replicas", links.quality_}, {"clients", links.client_quality_}})
     if (const auto text = describe_quality(params); !text.empty())
       phrases.push_back(fmt::format("{}: {}", name, text));
   return fmt::format("{}", fmt::join(phrases, "; "));
@@ -109,29 +110,26 @@ void virtual_network::isolate(const std::vector<replica_id>& inside,
                               const std::vector<replica_id>& replicas) {
   for (const auto id : inside)
     check_replica(id, replicas.size());
-  partition(inside, replicas, "isolate");
+  links.partition(inside, replicas, "isolate");
 }
 
-void virtual_network::send(replica_id from, replica_id to, std::string_view bytes, instant now) {
+virtual_network::transit virtual_network::send(replica_id from, replica_id to, std::string_view bytes,
+                                               instant now) {
   ++sent_;
-  current_arrival_ = never;
-  if (is_cut(from, to))
-    return notify(from, to, bytes, delivery_status::partitioned);
-  const auto params = quality(from, to);
+  if (links.is_cut(from, to))
+    return {delivery_status::partitioned};
+  const auto params = links.quality(from, to);
   if (rng_.bernoulli(params.loss))
-    return notify(from, to, bytes, delivery_status::lost);
-  if (holds(from, to)) {
-    held_.push_back({sent_, from, to, std::string(bytes)});
-    return notify(from, to, bytes, delivery_status::held);
+    return {delivery_status::lost};
+  if (links.holds(from, to)) {
+    links.held_.push_back({sent_, from, to, std::string(bytes)});
+    return {delivery_status::held};
   }
   const bool duplicated = rng_.bernoulli(params.duplicate);
-  const auto first = arrival_time({from, to}, params, bytes.size(), now);
-  const auto second = duplicated ? arrival_time({from, to}, params, bytes.size(), now) : never;
-  current_arrival_ = std::min(first, second);
-  notify(from, to, bytes, duplicated ? delivery_status::duplicated : delivery_status::sent);
-  deliver_(from, to, std::string(bytes), first);
-  if (duplicated)
-    deliver_(from, to, std::string(bytes), second);
+  const auto arrival = arrival_time({from, to}, params, bytes.size(), now);
+  if (!duplicated)
+    return {delivery_status::sent, arrival};
+  return {delivery_status::duplicated, arrival, arrival_time({from, to}, params, bytes.size(), now)};
 }
 
 instant virtual_network::arrival_time(direction link, const link_quality& params, std::size_t bytes,

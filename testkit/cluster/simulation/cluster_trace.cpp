@@ -1,4 +1,4 @@
-#include "testkit/cluster/simulation/trace_file.hpp"
+#include "testkit/cluster/simulation/cluster_trace.hpp"
 
 #include "protocol/quote_syntax.hpp"
 #include "testkit/cluster/api/current_test.hpp"
@@ -73,24 +73,48 @@ std::string describe_trace(const std::string& path) {
                       : fmt::format("to see its trace: troupe-trace html {} -o run.html", shell_word(path));
 }
 
-trace_file::trace_file(const std::string& path, std::uint64_t seed, std::size_t replicas, instant start) try
-    : file_(path, {.program = TROUPE_VERSION,
-                   .mode = "virtual",
-                   .scenario = std::filesystem::path(path).stem(),
-                   .seed = seed,
-                   .command = test_command(),
-                   .replica = {},
-                   .replicas = replicas,
-                   .start_time = start}) {
+void cluster_trace::open(const std::string& path, std::uint64_t seed, std::size_t replicas) try {
+  file_.emplace(path, trace::header{.program = TROUPE_VERSION,
+                                    .mode = "virtual",
+                                    .scenario = std::filesystem::path(path).stem(),
+                                    .seed = seed,
+                                    .command = test_command(),
+                                    .replica = {},
+                                    .replicas = replicas,
+                                    .start_time = now()});
+  recorder_ = &file_recorder_.emplace(*file_);
   flush();
 } catch (const std::runtime_error& error) {
   throw_usage_error("option trace_file", error.what());
 }
 
-void trace_file::flush() {
-  recorder_.flush();
-  if (const auto error = file_.error(); !error.empty())
+void cluster_trace::flush() {
+  if (!file_)
+    return;
+  recorder_->flush();
+  if (const auto error = file_->error(); !error.empty())
     throw std::runtime_error(error);
+}
+
+void cluster_trace::close() {
+  if (file_ && recorder_->recording() != 0)
+    recorder_->end(now());
+}
+
+void cluster_trace::event(std::string_view kind, std::string_view node, std::string_view text) {
+  if (recorder_)
+    recorder_->record_event(kind, node, text, now());
+}
+
+void cluster_trace::condition(const std::string& subject, const std::string& state) {
+  if (recorder_ && std::exchange(conditions_[subject], state) != state)
+    note("fault", state.empty() ? subject + " ends" : fmt::format("{}: {}", subject, state));
+}
+
+void cluster_trace::violations(const std::vector<std::string>& found) {
+  for (const auto& violation : found)
+    if (recorder_ && violations_.insert(violation).second)
+      recorder_->record_violation("", violation, now());
 }
 
 } // namespace troupe::testkit
