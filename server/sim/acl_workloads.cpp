@@ -31,9 +31,7 @@ void send_access(redis_client& client, const std::string& key, random_source& rn
     client.send({"BLPOP", key, "0.01"});
     break;
   case 3:
-    client.send({"MULTI"});
-    client.send({"DEL", key});
-    client.send({"EXEC"});
+    client.send_transaction({command{"DEL", key}});
     break;
   default:
     client.send({rng.bernoulli(0.5) ? "EVAL" : "EVAL_RO", "return redis.call('get', ARGV[1])", "0", key});
@@ -55,12 +53,11 @@ task run_permissions(conversation self) {
   auto& cluster = self.context.cluster;
   const auto name = fmt::format("user{}", self.request.number);
   redis_client admin(cluster, self.node);
-  redis_client client(cluster, self.context.pick_node(self.rng));
-  admin.send({"ACL", "SETUSER", name, "on", ">secret", "+@all"});
-  if (const auto created = co_await admin.replies(); created[0] != "+OK\r\n")
+  redis_client client(cluster, cluster.pick_node(self.rng));
+  if (const auto created = co_await admin.replies_to({"ACL", "SETUSER", name, "on", ">secret", "+@all"});
+      created[0] != "+OK\r\n")
     co_return;
-  client.send({"AUTH", name, "secret"});
-  if (const auto login = co_await client.replies(); login[0] != "+OK\r\n") {
+  if (const auto login = co_await client.replies_to({"AUTH", name, "secret"}); login[0] != "+OK\r\n") {
     if (!is_inconclusive(login[0]))
       violate(self, "a new user can log in through any node", login[0]);
     co_return;
@@ -77,11 +74,9 @@ task run_permissions(conversation self) {
         std::ranges::any_of(replies, is_denial) == is_granted)
       violate(self, "a change of permissions is enforced through every node", replies.back());
   }
-  admin.send({"ACL", "DELUSER", name});
-  if (const auto deleted = co_await admin.replies(); deleted[0] != ":1\r\n")
+  if (const auto deleted = co_await admin.replies_to({"ACL", "DELUSER", name}); deleted[0] != ":1\r\n")
     co_return;
-  client.send({"DBSIZE"});
-  if (const auto replies = co_await client.replies(); replies[0].starts_with(':'))
+  if (const auto replies = co_await client.replies_to({"DBSIZE"}); replies[0].starts_with(':'))
     violate(self, "a deleted user has no access", replies[0]);
 }
 

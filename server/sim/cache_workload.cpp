@@ -70,12 +70,10 @@ task run_cache(conversation self) {
   const auto key = fmt::format("cache: {}", self.rng.below(2));
   const bool is_redirected = self.rng.bernoulli(0.3);
   redis_client reader(cluster, self.node);
-  redis_client target(cluster, self.context.pick_node(self.rng));
-  redis_client writer(cluster, self.context.pick_node(self.rng));
-  writer.send(select_reserved_database);
+  redis_client target(cluster, cluster.pick_node(self.rng));
+  redis_client writer(cluster, cluster.pick_node(self.rng), select_reserved_database);
   target.send({"HELLO", "3"});
-  target.send({"CLIENT", "ID"});
-  const auto target_id = (co_await target.replies()).back();
+  const auto target_id = (co_await target.replies_to({"CLIENT", "ID"})).back();
   if (!target_id.starts_with(':'))
     co_return;
   reader.send({"HELLO", "3"});

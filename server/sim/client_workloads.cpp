@@ -16,19 +16,11 @@ clock_epoch workload_context::epoch() const {
   return {cluster.internals().election_count(), starts};
 }
 
-replica_id workload_context::pick_node(random_source& rng, const std::set<replica_id>& except) const {
-  auto nodes = cluster.ids();
-  std::erase_if(nodes, [&](replica_id id) { return !cluster.running(id) || except.contains(id); });
-  return rng.pick(nodes.empty() ? cluster.ids() : nodes);
-}
-
 task run_pipeline(conversation self) {
   auto& cluster = self.context.cluster;
   redis_client client(cluster, self.node);
-  for (const auto& next : self.request.workload.pipeline)
-    client.send(next);
-  client.send({"ECHO", "end"});
-  const auto replies = co_await client.replies();
+  client.send_all(self.request.workload.pipeline);
+  const auto replies = co_await client.replies_to({"ECHO", "end"});
   if (!replies.back().empty() && replies.back() != wire::bulk("end") && !is_busy(replies.back()))
     cluster.add_violation(fmt::format("every command gets one reply: the last reply of r{} is {}",
                                       self.request.number, to_string(command{replies.back()})));
@@ -40,11 +32,10 @@ task run_repeat(conversation self) {
   const bool is_read = workload.pipeline.front()[0] == "GET";
   auto node = self.node;
   if (const auto leader = cluster.leader(); leader && self.rng.bernoulli(0.8))
-    node = is_read ? *leader : self.context.pick_node(self.rng, {*leader});
+    node = is_read ? *leader : self.context.cluster.pick_node(self.rng, {*leader});
   redis_client client(cluster, node);
   for (const auto end = cluster.now() + workload.length; cluster.now() < end;) {
-    client.send(workload.pipeline.front());
-    const auto replies = co_await client.replies();
+    const auto replies = co_await client.replies_to(workload.pipeline.front());
     if (replies.back().empty())
       break;
     const auto think_time = is_read ? uniform(self.rng, 1ms, 50ms) : uniform(self.rng, 1ms, 200ms);
@@ -57,16 +48,13 @@ task run_read_back(conversation self) {
   auto& cluster = self.context.cluster;
   const auto key = fmt::format("read back {}", self.request.number);
   redis_client client(cluster, self.node);
-  client.send({"SET", key, "first"});
-  const auto written = co_await client.replies();
+  const auto written = co_await client.replies_to({"SET", key, "first"});
   if (!written.back().starts_with("-TIMEOUT"))
     co_return;
-  redis_client other(cluster, self.context.pick_node(self.rng, {self.node}));
-  other.send({"SET", key, "second"});
-  co_await other.replies();
+  redis_client other(cluster, cluster.pick_node(self.rng, {self.node}));
+  co_await other.replies_to({"SET", key, "second"});
   for (int n = 0; n < max_reads && client.is_connected(); ++n) {
-    client.send({"GET", key});
-    const auto read = co_await client.replies();
+    const auto read = co_await client.replies_to({"GET", key});
     if (!is_unavailable(read.back()))
       break;
   }
@@ -97,8 +85,7 @@ task run_disconnect(conversation self) {
     bytes.resize(1 + self.rng.below(bytes.size()));
   client.send_bytes(bytes);
   client.flush();
-  const auto wait_time = uniform(self.rng, 0ms, 10ms);
-  co_await delay(self.context.cluster, wait_time);
+  co_await delay(self.context.cluster, uniform(self.rng, 0ms, 10ms));
 }
 
 /// The server must reject the command by its length header, because the body is never sent.
@@ -125,8 +112,7 @@ task run_slow_reader(conversation self) {
     co_await delay(cluster, 100ms);
   while (cluster.sockets().is_sending(client.id()));
   redis_client observer(cluster, self.node);
-  observer.send({"CLIENT", "LIST", "ID", std::to_string(client.id())});
-  const auto listed = co_await observer.replies();
+  const auto listed = co_await observer.replies_to({"CLIENT", "LIST", "ID", std::to_string(client.id())});
   constexpr std::string_view field = " omem=";
   const auto position = listed[0].find(field);
   const auto bytes =

@@ -47,8 +47,8 @@ task run_job_queue(conversation self) {
   auto& delivered = context.jobs.sent.emplace_back();
   cluster.sockets().record_output(client.id(), delivered);
   client.send(select_reserved_database);
-  client.send({"CONFIG", "SET", store::redeliver_pops_setting, "held:*"});
-  const auto prepared = co_await client.replies();
+  const auto prepared =
+      co_await client.replies_to({"CONFIG", "SET", store::redeliver_pops_setting, "held:*"});
   if (prepared[0] != "+OK\r\n" || prepared[1] != "+OK\r\n") // before an upgrade, for example
     co_return;
   for (std::size_t n = 0; cluster.now() < end && client.is_connected(); ++n) {
@@ -81,11 +81,9 @@ task check_jobs(workload_context& context, bool may_repeat) {
   for (const auto deadline = cluster.now() + 5s; is_anything_held(cluster); co_await delay(cluster, 50ms))
     if (cluster.now() > deadline)
       co_return cluster.add_violation("every held pop is confirmed or returned: a healthy cluster keeps one");
-  redis_client client(cluster, cluster.ids().back());
-  client.send(select_reserved_database);
+  redis_client client(cluster, cluster.ids().back(), select_reserved_database);
   client.send({"LRANGE", job_list, "0", "-1"});
-  client.send({"ZRANGE", job_set, "0", "-1"});
-  const auto remaining = co_await client.replies();
+  const auto remaining = co_await client.replies_to({"ZRANGE", job_set, "0", "-1"});
   auto seen = remaining[1] + remaining[2];
   for (const auto& output : context.jobs.sent)
     seen += output;

@@ -54,8 +54,7 @@ std::vector<command> random_modification(random_source& rng, const std::string& 
 
 task run_counter(conversation self) {
   auto& context = self.context;
-  redis_client client(context.cluster, self.node);
-  client.send(select_reserved_database);
+  redis_client client(context.cluster, self.node, select_reserved_database);
   for (auto rounds = 1 + self.rng.below(3); rounds > 0 && client.is_connected(); --rounds) {
     const auto acknowledged = context.increments.acknowledged;
     const auto read = client.send({"GET", "increments"});
@@ -70,11 +69,8 @@ task run_counter(conversation self) {
       context.cluster.add_violation("a read sees all previously acknowledged writes");
     if (replies[watch] != ok_reply || is_unavailable(replies[value]))
       continue;
-    const auto think_time = uniform(self.rng, 0ms, 100ms);
-    co_await delay(context.cluster, think_time);
-    client.send({"MULTI"});
-    client.send({"SET", "counter", std::to_string(bulk_number(replies[value]) + 1)});
-    client.send({"EXEC"});
+    co_await delay(context.cluster, uniform(self.rng, 0ms, 100ms));
+    client.send_transaction({command{"SET", "counter", std::to_string(bulk_number(replies[value]) + 1)}});
     ++context.transactions.indeterminate;
     const auto outcome = co_await client.replies();
     settle(context.transactions, outcome.back(),
@@ -83,11 +79,9 @@ task run_counter(conversation self) {
 }
 
 task check_counters(workload_context& context) {
-  redis_client client(context.cluster, context.cluster.ids().back());
-  client.send(select_reserved_database);
+  redis_client client(context.cluster, context.cluster.ids().back(), select_reserved_database);
   client.send({"GET", "counter"});
-  client.send({"GET", "increments"});
-  const auto replies = co_await client.replies();
+  const auto replies = co_await client.replies_to({"GET", "increments"});
   const auto check = [&](const std::string& reply, const counter_bounds& bounds) {
     const auto most = bounds.acknowledged + bounds.indeterminate;
     if (!reply.starts_with('$'))
@@ -112,22 +106,18 @@ task renew_lock(conversation self) {
   const auto key = fmt::format("lock {}", self.request.number);
   const auto epoch = self.context.epoch();
   const auto acquired_at = cluster.now();
-  redis_client owner(cluster, self.node);
-  owner.send(select_reserved_database);
-  owner.send({"SET", key, "mine", "PX", std::to_string(first_ttl.count())});
-  const auto acquired = co_await owner.replies();
+  redis_client owner(cluster, self.node, select_reserved_database);
+  const auto acquired =
+      co_await owner.replies_to({"SET", key, "mine", "PX", std::to_string(first_ttl.count())});
   if (acquired.back() != ok_reply)
     co_return;
   const auto renew_at = acquired_at + first_ttl - uniform(self.rng, 0ms, 3ms);
   co_await delay(cluster, renew_at - cluster.now());
   owner.send({"PEXPIRE", key, std::to_string(second_ttl.count())});
   owner.flush();
-  const auto read_delay = uniform(self.rng, 0ms, 5ms);
-  co_await delay(cluster, read_delay);
-  redis_client reader(cluster, self.node);
-  reader.send(select_reserved_database);
-  reader.send({"EXISTS", key});
-  const auto read = co_await reader.replies();
+  co_await delay(cluster, uniform(self.rng, 0ms, 5ms));
+  redis_client reader(cluster, self.node, select_reserved_database);
+  const auto read = co_await reader.replies_to({"EXISTS", key});
   const auto renewed = co_await owner.replies();
   if (read.back() == ":0\r\n" && renewed.back() == ":1\r\n" && self.context.epoch() == epoch &&
       cluster.now() < renew_at + shortest(second_ttl))
@@ -137,8 +127,7 @@ task renew_lock(conversation self) {
 task compete_for_lock(conversation self) {
   using enum lock_attempt::outcome;
   auto& context = self.context;
-  redis_client client(context.cluster, self.node);
-  client.send(select_reserved_database);
+  redis_client client(context.cluster, self.node, select_reserved_database);
   const bool is_long = self.rng.bernoulli(0.3);
   for (auto rounds = 1 + self.rng.below(4); rounds > 0 && client.is_connected(); --rounds) {
     auto& attempt = context.locks.emplace_back();
@@ -147,8 +136,8 @@ task compete_for_lock(conversation self) {
         std::chrono::floor<std::chrono::milliseconds>(uniform(self.rng, 20ms, is_long ? 5s : 300ms));
     attempt.sent = context.cluster.now();
     attempt.epoch_at_send = context.epoch();
-    client.send({"SET", attempt.key, "mine", "NX", "PX", std::to_string(attempt.ttl / 1ms)});
-    const auto replies = co_await client.replies();
+    const auto replies = co_await client.replies_to(
+        {"SET", attempt.key, "mine", "NX", "PX", std::to_string(attempt.ttl / 1ms)});
     const auto& reply = replies.back();
     attempt.replied = context.cluster.now();
     attempt.epoch_at_reply = context.epoch();
@@ -156,8 +145,7 @@ task compete_for_lock(conversation self) {
                      : reply == ok_reply     ? acquired
                      : reply[0] == '-'       ? failed
                                              : refused;
-    const auto backoff = uniform(self.rng, 0ms, 200ms);
-    co_await delay(context.cluster, backoff);
+    co_await delay(context.cluster, uniform(self.rng, 0ms, 200ms));
   }
 }
 
@@ -208,13 +196,9 @@ task run_read_write(conversation self) {
   const auto value = std::to_string(self.request.number);
   const auto key = "note " + value;
   const auto ttl = std::chrono::milliseconds(20 + self.rng.below(60));
-  redis_client client(cluster, self.node);
-  client.send(select_reserved_database);
+  redis_client client(cluster, self.node, select_reserved_database);
   const auto pair = client.send({"MGET", "left", "right"});
-  client.send({"MULTI"});
-  client.send({"SET", "left", value});
-  client.send({"SET", "right", value});
-  client.send({"EXEC"});
+  client.send_transaction({command{"SET", "left", value}, command{"SET", "right", value}});
   const auto second_pair = client.send({"MGET", "left", "right"});
   const auto before = client.send({"GET", key});
   const auto write = client.send({"SET", key, value, "PX", std::to_string(ttl / 1ms)});
@@ -245,10 +229,8 @@ task run_read_write(conversation self) {
   client.send({"GET", key});
   client.send({"SET", "committed", value});
   client.flush();
-  const auto think_time = uniform(self.rng, 0ms, 2 * ttl);
-  co_await delay(cluster, think_time);
-  client.send({"EXEC"});
-  const auto outcome = co_await client.replies();
+  co_await delay(cluster, uniform(self.rng, 0ms, 2 * ttl));
+  const auto outcome = co_await client.replies_to({"EXEC"});
   if (!outcome.back().starts_with("*2"))
     co_return;
   if (outcome.back().find(wire::bulk(value)) == std::string::npos)
@@ -274,25 +256,18 @@ task run_watch(conversation self) {
   if (!cluster.running(self.node))
     co_return;
   const auto key = fmt::format("watched {}", self.rng.below(3));
-  redis_client watcher(cluster, self.node);
-  watcher.send(select_reserved_database);
+  redis_client watcher(cluster, self.node, select_reserved_database);
   watcher.send(self.rng.bernoulli(0.5) ? command{"DEL", key} : command{"SET", key, "initial"});
-  watcher.send({"WATCH", key});
-  const auto watched = co_await watcher.replies();
+  const auto watched = co_await watcher.replies_to({"WATCH", key});
   if (watched.back() != ok_reply)
     co_return;
 
-  redis_client writer(cluster, self.context.pick_node(self.rng));
-  writer.send(select_reserved_database);
-  for (const auto& next : random_modification(self.rng, key))
-    writer.send(next);
+  redis_client writer(cluster, cluster.pick_node(self.rng), select_reserved_database);
+  writer.send_all(random_modification(self.rng, key));
   const auto written = co_await writer.replies();
-  const auto think_time = uniform(self.rng, 0ms, 300ms);
-  co_await delay(cluster, think_time);
+  co_await delay(cluster, uniform(self.rng, 0ms, 300ms));
 
-  watcher.send({"MULTI"});
-  watcher.send({"DEL", key});
-  watcher.send({"EXEC"});
+  watcher.send_transaction({command{"DEL", key}});
   const auto outcome = co_await watcher.replies();
   if (written[1] == ok_reply && outcome.back().starts_with("*1"))
     cluster.add_violation(
@@ -308,7 +283,7 @@ task probe_service(workload_context& context, std::set<replica_id> faulty, rando
   auto& cluster = context.cluster;
   auto deadline = never;
   for (;;) {
-    redis_client client(cluster, context.pick_node(rng, faulty));
+    redis_client client(cluster, cluster.pick_node(rng, faulty));
     const auto sent_s = cluster.true_wall_time().ms / 1000;
     client.send(select_reserved_database);
     const auto write = client.send({"DEL", "probe"}); // accepted above maxmemory
@@ -336,10 +311,8 @@ task probe_service(workload_context& context, std::set<replica_id> faulty, rando
 
 task check_active_expiry(workload_context& context) {
   auto& cluster = context.cluster;
-  redis_client client(cluster, cluster.ids().front());
-  client.send(select_reserved_database);
-  client.send({"SET", "expiring", "1", "PX", "200"});
-  const auto replies = co_await client.replies();
+  redis_client client(cluster, cluster.ids().front(), select_reserved_database);
+  const auto replies = co_await client.replies_to({"SET", "expiring", "1", "PX", "200"});
   const auto before = cluster.internals().committed().size();
   for (const auto deadline = cluster.now() + 5s;
        replies.back() == ok_reply && cluster.internals().committed().size() == before;) {

@@ -63,13 +63,10 @@ task leave_while_blocked(conversation self) {
   cluster.sockets().disconnect_unnoticed(leaver, std::chrono::milliseconds(self.rng.below(500)));
   while (!cluster.sockets().has_peer_closed(leaver))
     co_await delay(cluster, 10ms);
-  redis_client client(cluster, cluster.ids()[self.rng.below(cluster.ids().size())]);
-  client.send(select_reserved_database);
-  client.send({"RPUSH", key, "job"});
-  const auto pushed = co_await client.replies();
+  redis_client client(cluster, cluster.ids()[self.rng.below(cluster.ids().size())], select_reserved_database);
+  const auto pushed = co_await client.replies_to({"RPUSH", key, "job"});
   co_await delay(cluster, 1s);
-  client.send({"LPOP", key});
-  const auto popped = co_await client.replies();
+  const auto popped = co_await client.replies_to({"LPOP", key});
   if (pushed.back() == ":1\r\n" && is_null(popped.back()))
     cluster.add_violation(fmt::format("a client that has left takes nothing: {} did on {}", to_string(pop),
                                       to_string(self.node)));
@@ -81,8 +78,7 @@ task consume(conversation self) {
   const auto kind = one_of(self.rng, {list, two_lists, move, sorted_set, group, group, stream});
   const auto timeout = std::chrono::milliseconds(
       self.request.workload.kind == workload_kind::wait_forever ? 0 : 1 + self.rng.below(1'500));
-  redis_client client(context.cluster, self.node);
-  client.send(select_reserved_database);
+  redis_client client(context.cluster, self.node, select_reserved_database);
   std::string last_id;
   if (kind == group || kind == stream) {
     client.send(kind == group ? command{"XGROUP", "CREATE", "events", "workers", "$", "MKSTREAM"}
@@ -114,8 +110,7 @@ task consume(conversation self) {
 // ---- blocking commands
 
 task run_produce(conversation self) {
-  redis_client client(self.context.cluster, self.node);
-  client.send(select_reserved_database);
+  redis_client client(self.context.cluster, self.node, select_reserved_database);
   const bool in_transaction = self.rng.bernoulli(0.2);
   if (in_transaction)
     client.send({"MULTI"});
@@ -149,10 +144,8 @@ task run_pause_clients(conversation self) {
 task check_wake_ups(workload_context& context) {
   const auto blocked = context.blocked;
   for (const auto& waiter : blocked) {
-    redis_client client(context.cluster, waiter.second.node);
-    client.send(select_reserved_database);
-    client.send(waiter.second.with_timeout);
-    const auto replies = co_await client.replies();
+    redis_client client(context.cluster, waiter.second.node, select_reserved_database);
+    const auto replies = co_await client.replies_to(waiter.second.with_timeout);
     if (!has_data(replies.back()))
       continue;
     co_await delay(context.cluster, 200ms); // a retry that was lost earlier is answered at the same time
@@ -172,9 +165,7 @@ task run_publish(conversation self) {
   const auto plain = client.send({"PUBLISH", channel, message(0)});
   const auto scripted =
       client.send({"EVAL", "return redis.call('publish', ARGV[1], ARGV[2])", "0", channel, message(1)});
-  client.send({"MULTI"});
-  client.send({"PUBLISH", channel, message(2)});
-  client.send({"EXEC"});
+  client.send_transaction({command{"PUBLISH", channel, message(2)}});
   const auto replies = co_await client.replies();
   int number = 0;
   for (const auto position : {plain, scripted, replies.size() - 1}) {
@@ -225,8 +216,7 @@ task check_subscriber_counts(workload_context& context) {
   for (const auto node : nodes)
     for (redis_client client(cluster, node);;) {
       client.send({"PUBSUB", "NUMSUB", channel});
-      client.send({"PUBSUB", "NUMSUB", "probe"});
-      const auto replies = co_await client.replies();
+      const auto replies = co_await client.replies_to({"PUBSUB", "NUMSUB", "probe"});
       if (replies[0] == expected() && replies[1].ends_with(fmt::format(":{}\r\n", nodes.size())))
         break;
       if (cluster.now() > deadline)
@@ -237,12 +227,11 @@ task check_subscriber_counts(workload_context& context) {
     }
   redis_client listener(cluster, nodes.front()), observer(cluster, nodes.back());
   listener.send({"CLIENT", "SETNAME", "listener"});
-  listener.send({"SUBSCRIBE", "fresh"});
-  co_await listener.replies();
+  co_await listener.replies_to({"SUBSCRIBE", "fresh"});
   observer.send({"PUBSUB", "NUMSUB", "fresh"});
   observer.send({"CLIENT", "LIST", "TYPE", "pubsub"});
-  observer.send({"EVAL", "return redis.call('publish', ARGV[1], 'm')", "0", "fresh"});
-  const auto seen = co_await observer.replies();
+  const auto seen =
+      co_await observer.replies_to({"EVAL", "return redis.call('publish', ARGV[1], 'm')", "0", "fresh"});
   const bool is_miscounted = seen[2].starts_with(':') && seen[2] != ":1\r\n"; // a limit may refuse the script
   if (!seen[0].ends_with(":1\r\n") || seen[1].find(" name=listener ") == std::string::npos || is_miscounted)
     cluster.add_violation("a confirmed subscription is visible on all nodes: got " +

@@ -12,6 +12,17 @@ std::size_t redis_client::send_bytes(std::string_view bytes) {
   return expected_++;
 }
 
+void redis_client::send_all(const std::vector<command>& requests) {
+  for (const auto& next : requests)
+    send(next);
+}
+
+void redis_client::send_transaction(const std::vector<command>& requests) {
+  send({"MULTI"});
+  send_all(requests);
+  send({"EXEC"});
+}
+
 void redis_client::flush() {
   if (!output_.empty())
     sockets_.send(id_, std::exchange(output_, {}));

@@ -3,8 +3,7 @@
 //
 //   task increment(server_cluster& cluster, replica_id node) {
 //     redis_client client(cluster, node);
-//     client.send({"INCR", "n"});
-//     const auto replies = co_await client.replies();
+//     const auto replies = co_await client.replies_to({"INCR", "n"});
 //   }
 
 #include "server/sim/server_cluster.hpp"
@@ -73,6 +72,10 @@ class redis_client {
 
   redis_client(server_cluster& cluster, replica_id node)
       : sockets_(cluster.sockets()), id_(sockets_.connect(node)) {}
+  /// Also buffers a command.
+  redis_client(server_cluster& cluster, replica_id node, const command& first) : redis_client(cluster, node) {
+    send(first);
+  }
   ~redis_client();
   redis_client(const redis_client&) = delete;
   redis_client& operator=(const redis_client&) = delete;
@@ -81,9 +84,14 @@ class redis_client {
   std::size_t send(const command& request) { return send_bytes(wire::encode(request)); }
   /// The same for raw bytes. Empty bytes make the client expect one more message.
   std::size_t send_bytes(std::string_view bytes);
+  void send_all(const std::vector<command>& requests);
+  /// Buffers MULTI, the commands and EXEC.
+  void send_transaction(const std::vector<command>& requests);
   void flush();
   /// Flushes, and waits for all expected replies. Those that are lost with the connection are empty.
   awaiter replies();
+  /// The same after one more command.
+  awaiter replies_to(const command& last) { return send(last), replies(); }
 
   bool is_connected() const { return sockets_.is_connected(id_); }
   /// The connection's CLIENT ID.

@@ -66,8 +66,7 @@ bool check_reply(const conversation& self, const std::vector<command>& commands,
 /// give a node that lags only briefly the time to catch up.
 task attack_in_session(conversation self, redis_client& client) {
   const auto commands = random_attack(self.rng);
-  for (const auto& next : commands)
-    client.send(next);
+  client.send_all(commands);
   const auto replies = co_await client.replies();
   check_reply(self, commands, replies.back());
 }
@@ -78,15 +77,13 @@ task attack_node(conversation self, std::string name) {
   const auto deadline = cluster.now() + 6s;
   for (; cluster.now() < deadline; co_await delay(cluster, 200ms)) {
     redis_client client(cluster, self.node);
-    client.send({"AUTH", name, "secret"});
-    const auto login = co_await client.replies();
+    const auto login = co_await client.replies_to({"AUTH", name, "secret"});
     if (login[0].empty()) // the node is down
       continue;
     if (login[0] != "+OK\r\n")
       co_return;
     const auto commands = random_attack(self.rng);
-    for (const auto& next : commands)
-      client.send(next);
+    client.send_all(commands);
     const auto replies = co_await client.replies();
     if (check_reply(self, commands, replies.back()))
       co_return;
@@ -109,16 +106,16 @@ task run_revocation(conversation self) {
   auto& cluster = self.context.cluster;
   const auto name = fmt::format("revoked{}", self.request.number);
   redis_client creator(cluster, self.node);
-  creator.send({"ACL", "SETUSER", name, "on", ">secret", "+@all", "~*", "&*"});
-  if (const auto created = co_await creator.replies(); created[0] != "+OK\r\n")
+  if (const auto created =
+          co_await creator.replies_to({"ACL", "SETUSER", name, "on", ">secret", "+@all", "~*", "&*"});
+      created[0] != "+OK\r\n")
     co_return;
   std::list<std::pair<replica_id, redis_client>> sessions;
   for (int n = 0; n < 3; ++n) {
-    const auto node = self.context.pick_node(self.rng);
+    const auto node = self.context.cluster.pick_node(self.rng);
     auto& client =
         sessions.emplace_back(std::piecewise_construct, std::tuple(node), std::tie(cluster, node)).second;
-    client.send({"AUTH", name, "secret"});
-    if (const auto login = co_await client.replies(); login[0] != "+OK\r\n")
+    if (const auto login = co_await client.replies_to({"AUTH", name, "secret"}); login[0] != "+OK\r\n")
       sessions.pop_back();
   }
   for (int polls = 0; polls < 20; ++polls) {
@@ -134,8 +131,7 @@ task run_revocation(conversation self) {
   const auto choice = self.rng.below(revocations.size());
   if (choice < 2) // as in Redis, a login outlives its password
     sessions.clear();
-  admin.send(revocations[choice]);
-  if (const auto revoked = co_await admin.replies(); !is_accepted(revoked[0]))
+  if (const auto revoked = co_await admin.replies_to(revocations[choice]); !is_accepted(revoked[0]))
     co_return;
   std::vector<task> attacks;
   for (auto& session : sessions) {

@@ -76,14 +76,12 @@ command slow_script(const std::string& key, std::optional<duration> length) {
 
 /// Reads the key of a slow script at a random moment and through any node, and then may kill the script.
 task disturb_script(workload_context& context, std::string key, random_source rng) {
-  const auto wait_time = uniform(rng, 0ms, 400ms);
-  co_await delay(context.cluster, wait_time);
-  redis_client reader(context.cluster, context.pick_node(rng));
-  reader.send(select_reserved_database);
+  co_await delay(context.cluster, uniform(rng, 0ms, 400ms));
+  redis_client reader(context.cluster, context.cluster.pick_node(rng), select_reserved_database);
   reader.send({"GET", key});
   reader.flush();
   if (rng.bernoulli(0.6)) {
-    redis_client killer(context.cluster, context.pick_node(rng));
+    redis_client killer(context.cluster, context.cluster.pick_node(rng));
     killer.send({"SCRIPT", "KILL"});
     ++context.unused_kills;
     const auto killed = co_await killer.replies();
@@ -102,8 +100,7 @@ task disturb_script(workload_context& context, std::string key, random_source rn
 task run_slow_script(conversation self) {
   auto& context = self.context;
   const auto key = fmt::format("slow {}", self.request.number);
-  redis_client client(context.cluster, self.node);
-  client.send(select_reserved_database);
+  redis_client client(context.cluster, self.node, select_reserved_database);
   const auto selected = co_await client.replies();
   if (selected[0] != "+OK\r\n")
     co_return;
@@ -119,10 +116,8 @@ task run_slow_script(conversation self) {
   while (!disturber.is_done())
     co_await delay(context.cluster, 20ms);
 
-  redis_client reader(context.cluster, context.pick_node(self.rng));
-  reader.send(select_reserved_database);
-  reader.send({"GET", key});
-  const auto read = co_await reader.replies();
+  redis_client reader(context.cluster, context.cluster.pick_node(self.rng), select_reserved_database);
+  const auto read = co_await reader.replies_to({"GET", key});
   if (read[0] != "+OK\r\n" || !read[1].starts_with('$'))
     co_return;
   const bool has_succeeded = reply == ":2\r\n";
@@ -148,8 +143,7 @@ task await_end_of_scripts(workload_context& context) {
 }
 
 task run_scripts(conversation self) {
-  redis_client client(self.context.cluster, self.node);
-  client.send(select_reserved_database);
+  redis_client client(self.context.cluster, self.node, select_reserved_database);
   for (auto rounds = 1 + self.rng.below(3); rounds > 0 && client.is_connected(); --rounds) {
     const bool in_transaction = self.rng.bernoulli(0.2);
     if (in_transaction)
@@ -158,12 +152,10 @@ task run_scripts(conversation self) {
       client.send(random_script_or_write(self.rng));
     if (in_transaction)
       client.send({"EXEC"});
-    client.send({"EXISTS", aborted_marker});
-    const auto replies = co_await client.replies();
+    const auto replies = co_await client.replies_to({"EXISTS", aborted_marker});
     if (replies.back() == ":1\r\n")
       self.context.cluster.add_violation("an aborted script leaves no write");
-    const auto think_time = uniform(self.rng, 0ms, 30ms);
-    co_await delay(self.context.cluster, think_time);
+    co_await delay(self.context.cluster, uniform(self.rng, 0ms, 30ms));
   }
 }
 

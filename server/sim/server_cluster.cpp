@@ -362,6 +362,12 @@ const router::state_machine& server_cluster::state(replica_id id) const {
       .state();
 }
 
+replica_id server_cluster::pick_node(random_source& rng, const std::set<replica_id>& except) const {
+  auto nodes = ids();
+  std::erase_if(nodes, [&](replica_id id) { return !running(id) || except.contains(id); });
+  return rng.pick(nodes.empty() ? ids() : nodes);
+}
+
 bool server_cluster::has_full_membership() const {
   const auto knows_all = [this](replica_id observer) {
     const auto& known = state(observer);

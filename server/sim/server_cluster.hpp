@@ -137,6 +137,8 @@ class server_cluster : public cluster_controls, simulated_program {
   replica_id member_of(replica_id id) const { return sim_.member_of(id); }
   /// Returns the node's state machine. Throws unless the node is running.
   const router::state_machine& state(replica_id id) const;
+  /// A running node that is not in `except`, or any node if there is none.
+  replica_id pick_node(random_source& rng, const std::set<replica_id>& except = {}) const;
   /// Whether all nodes are running, and each knows all of them, and no others, as voters.
   bool has_full_membership() const;
   /// Whether empty nodes are to found the cluster, and it has not had a leader yet.

@@ -1,11 +1,7 @@
 // Chaos runs of the server.
 
 #include "server/router/state_machine.hpp"
-#include "server/sim/bulk_job.hpp"
 #include "server/sim/forced_recovery.hpp"
-#include "server/sim/short_memory.hpp"
-#include "server/sim/slow_uplink.hpp"
-#include "server/sim/small_disks.hpp"
 #include "server/sim/workloads.hpp"
 #include "testkit/cluster/chaos/one_cluster.hpp"
 
@@ -35,7 +31,7 @@ class server_driver final : public cluster_driver {
  public:
   server_driver(const server_schedule& plan, trace::recorder* recorder, note_logger log)
       : seed_(plan.seed), has_faults_(!plan.faults.empty() || plan.settings.origin == cluster_origin::growth),
-        cluster_(cluster_options_of(plan, recorder)), nodes_(context_, {plan.seed, repair_rng_stream}, log),
+        cluster_(cluster_options_of(plan, recorder)), nodes_(cluster_, {plan.seed, repair_rng_stream}, log),
         recovery_(cluster_, plan, std::move(log)) {}
 
   server_nodes& nodes() override { return nodes_; }
@@ -43,7 +39,7 @@ class server_driver final : public cluster_driver {
 
   void submit(const planned_conversation& request) {
     random_source rng(request.workload.seed, 0);
-    const auto node = cluster_.running(request.to) ? request.to : context_.pick_node(rng);
+    const auto node = cluster_.running(request.to) ? request.to : cluster_.pick_node(rng);
     const bool is_endless = request.workload.kind == workload_kind::wait_forever ||
                             request.workload.kind == workload_kind::subscribe;
     (is_endless ? endless_ : requests_)

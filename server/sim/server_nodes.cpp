@@ -1,7 +1,6 @@
 #include "server/sim/server_nodes.hpp"
 
 #include "server/router/state_machine.hpp"
-#include "server/sim/workloads.hpp"
 
 #include <fmt/format.h>
 
@@ -31,9 +30,9 @@ bool leader_notices(const server_cluster& cluster, replica_id leader, const dire
 
 } // namespace
 
-server_nodes::server_nodes(workload_context& context, random_source rng, note_logger log)
-    : context_(context), cluster_(context.cluster), rng_(std::move(rng)), log_(std::move(log)),
-      quiet_since_(cluster_.now()), repair_(form_cluster()) {}
+server_nodes::server_nodes(server_cluster& cluster, random_source rng, note_logger log)
+    : cluster_(cluster), rng_(std::move(rng)), log_(std::move(log)), quiet_since_(cluster_.now()),
+      repair_(form_cluster()) {}
 
 std::string server_nodes::describe_message(replica_id from, replica_id to, std::string_view bytes) const {
   constexpr std::size_t max_bytes = 1'000;
@@ -140,9 +139,8 @@ void server_nodes::corrupt(const injected_fault& spec, std::uint64_t selector) {
 /// Removes a node and, once it has stopped, lets its machine join under a new name.
 task server_nodes::replace(replica_id node) {
   for (bool is_removed = false; !is_removed;) {
-    redis_client admin(cluster_, context_.pick_node(rng_));
-    admin.send({"TROUPE", "REMOVE", cluster_.name_of(node)});
-    const auto replies = co_await admin.replies();
+    redis_client admin(cluster_, cluster_.pick_node(rng_));
+    const auto replies = co_await admin.replies_to({"TROUPE", "REMOVE", cluster_.name_of(node)});
     is_removed = replies[0] == "+OK\r\n" || replies[0].starts_with("-ERR no such member");
     co_await delay(cluster_, repair_poll_interval);
   }

@@ -11,11 +11,9 @@
 
 namespace troupe::testkit::chaos {
 
-struct workload_context;
-
 class server_nodes final : public node_driver {
  public:
-  server_nodes(workload_context& context, random_source rng, note_logger log);
+  server_nodes(server_cluster& cluster, random_source rng, note_logger log);
 
   server_cluster& cluster() override { return cluster_; }
   std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const override;
@@ -56,7 +54,6 @@ class server_nodes final : public node_driver {
   bool has_peers() const { return cluster_.ids().size() >= 3; }
   bool is_repairing() const { return !repair_.is_done(); }
 
-  workload_context& context_;
   server_cluster& cluster_;
   random_source rng_;
   note_logger log_;

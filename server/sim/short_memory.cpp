@@ -1,4 +1,4 @@
-#include "server/sim/short_memory.hpp"
+#include "server/sim/steady_state_checks.hpp"
 
 #include "server/router/state_machine.hpp"
 #include "server/sim/redis_client.hpp"

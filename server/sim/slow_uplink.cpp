@@ -1,4 +1,4 @@
-#include "server/sim/slow_uplink.hpp"
+#include "server/sim/steady_state_checks.hpp"
 
 #include "server/sim/wire.hpp"
 

@@ -1,4 +1,4 @@
-#include "server/sim/small_disks.hpp"
+#include "server/sim/steady_state_checks.hpp"
 
 #include "server/router/state_machine.hpp"
 #include "server/sim/redis_client.hpp"
@@ -7,7 +7,7 @@
 
 #include <list>
 
-namespace troupe::testkit {
+namespace troupe::testkit::chaos {
 
 namespace {
 
@@ -31,8 +31,7 @@ enum class load_kind {
 
 task send_all(server_cluster& cluster, replica_id node, std::vector<command> commands) {
   redis_client client(cluster, node);
-  for (const auto& next : commands)
-    client.send(next);
+  client.send_all(commands);
   co_await client.replies();
 }
 
@@ -227,4 +226,4 @@ std::vector<std::string> check_small_disks(server_cluster& cluster, random_sourc
   return {"deleting half of the data brings writes back: " + failure};
 }
 
-} // namespace troupe::testkit
+} // namespace troupe::testkit::chaos

@@ -27,14 +27,11 @@ std::optional<std::int64_t> count_in(std::string_view reply) {
 task keep_counting(conversation self, const bool& is_done) {
   auto& context = self.context;
   while (!is_done) {
-    redis_client client(context.cluster, context.pick_node(self.rng));
-    client.send(select_reserved_database);
+    redis_client client(context.cluster, context.cluster.pick_node(self.rng), select_reserved_database);
     client.send({"SET", brief_key, "1", "PX", std::to_string(1 + self.rng.below(10))});
-    client.send({"INCR", count_key});
-    const auto replies = co_await client.replies();
+    const auto replies = co_await client.replies_to({"INCR", count_key});
     context.acknowledged_count = std::max(context.acknowledged_count, count_in(replies.back()).value_or(0));
-    const auto pause = uniform(self.rng, 0ms, 300ms);
-    co_await delay(context.cluster, pause);
+    co_await delay(context.cluster, uniform(self.rng, 0ms, 300ms));
   }
 }
 
@@ -140,7 +137,7 @@ class count_reader {
 task run_stale_reads(conversation self) {
   using namespace stale_reading;
   auto& cluster = self.context.cluster;
-  redis_client admin(cluster, self.context.pick_node(self.rng));
+  redis_client admin(cluster, cluster.pick_node(self.rng));
   count_reader reader(self);
   bool is_done = false;
   const random_source writer_rng(self.rng.below(UINT64_MAX), 0);

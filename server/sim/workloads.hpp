@@ -72,8 +72,6 @@ struct workload_context {
   bool may_unblock = false; ///< a client has sent CLIENT UNBLOCK
 
   clock_epoch epoch() const;
-  /// A running node that is not in `except`, or any node if there is none.
-  replica_id pick_node(random_source& rng, const std::set<replica_id>& except = {}) const;
 };
 
 /// A request that is being run. Passed by value, because it must live as long as the coroutine.

@@ -24,8 +24,7 @@ task cluster_client::call(std::coroutine_handle<> waiter) {
     reply_ = connection_refused;
     if (!connection_->is_connected())
       break;
-    for (const auto& next : batch_)
-      connection_->send(next);
+    connection_->send_all(batch_);
     auto replies = co_await connection_->replies();
     reply_ = std::move(replies.back());
     const auto target = redirect_target();

@@ -2,8 +2,7 @@
 // A simulated client of a sharded_cluster, which follows MOVED:
 //
 //   cluster_client client(shards, {0, node});
-//   client.send({"INCR", "n"});
-//   const auto reply = co_await client.reply();
+//   const auto reply = co_await client.reply_to({"INCR", "n"});
 
 #include "server/sim/shards/sharded_cluster.hpp"
 
@@ -35,6 +34,8 @@ class cluster_client {
   /// Sends the buffered commands, again after each MOVED, and waits for the reply to the last. That is empty
   /// if the connection is lost, and MOVED after `max_redirects`.
   awaiter reply() { return awaiter(*this); }
+  /// The same after one more command.
+  awaiter reply_to(command last) { return send(std::move(last)), reply(); }
 
   /// For commands that must not be sent elsewhere.
   redis_client& connection() { return *connection_; }

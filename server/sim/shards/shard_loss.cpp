@@ -45,8 +45,7 @@ bool is_lost(lost_news news, cluster::hash_slot slot, const std::string& target,
 
 task send_command(sharded_cluster& shards, shard_machine node, command request, std::string& reply) {
   redis_client client(shards.shard(node.shard), node.node);
-  client.send(request);
-  const auto replies = co_await client.replies();
+  const auto replies = co_await client.replies_to(request);
   reply = replies[0];
 }
 
@@ -175,8 +174,7 @@ task try_to_forget_live_shard(shard_context& context, random_source rng) {
   const auto name = shards.handovers().state(target).name;
   const auto asked = shards.pick_node(rng.below(shards.size()), rng);
   redis_client client(shards.shard(asked.shard), asked.node);
-  client.send({"CLUSTER", "FORGET", name, "FORCE"});
-  const auto replies = co_await client.replies();
+  const auto replies = co_await client.replies_to({"CLUSTER", "FORGET", name, "FORCE"});
   if (replies[0] == shard_loss::ok)
     context.fail(fmt::format("a live shard is not removed by force: shard {} has removed shard {}",
                              asked.shard, target));

@@ -148,20 +148,16 @@ task run_access(shard_conversation self) {
 task run_watched_write(shard_conversation self) {
   const auto key = self.tag + "x", value = self.name + ",";
   cluster_client client(self.context.shards, self.any_node());
-  client.send({"WATCH", key});
-  const auto watched = co_await client.reply();
+  const auto watched = co_await client.reply_to({"WATCH", key});
   if (watched != "+OK\r\n")
     co_return;
   auto& connection = client.connection();
-  connection.send({"GET", key});
-  const auto read = co_await connection.replies();
+  const auto read = co_await connection.replies_to({"GET", key});
   if (!read[0].starts_with('$'))
     co_return;
   const auto think_time = uniform(self.rng, 0ms, self.rng.bernoulli(0.5) ? 50ms : 2'000ms);
   co_await self.context.shards.sleep(think_time);
-  connection.send({"MULTI"});
-  connection.send({"SET", key, value});
-  connection.send({"EXEC"});
+  connection.send_transaction({command{"SET", key, value}});
   const auto position = record_call(
       self, {register_operation(operation_kind::cas, key, value, std::string(wire::last_bulk(read[0])))});
   const auto outcome = co_await connection.replies();
@@ -198,19 +194,16 @@ task run_ttl(shard_conversation self) {
   const auto moving_time = shards.handovers().history(self.slot()).time;
   cluster_client client(shards, self.any_node());
   const auto set_from = shards.now();
-  client.send({"SET", key, "1", "PX", std::to_string(ttl / 1ms)});
-  const auto set = co_await client.reply();
+  const auto set = co_await client.reply_to({"SET", key, "1", "PX", std::to_string(ttl / 1ms)});
   if (set != "+OK\r\n")
     co_return;
   const auto set_until = shards.now();
-  const auto wait = uniform(self.rng, 50ms, 1s);
-  co_await shards.sleep(wait);
+  co_await shards.sleep(uniform(self.rng, 50ms, 1s));
   const auto read_from = shards.now();
   client.send({"MULTI"}); // a write has the leader's time, and a follower's read only an estimate
   client.send({"PTTL", key});
   client.send({"DEL", key});
-  client.send({"EXEC"});
-  const auto reply = co_await client.reply();
+  const auto reply = co_await client.reply_to({"EXEC"});
   if (!reply.starts_with("*2\r\n:") || clock_changes(shards) != changes)
     co_return;
   const duration remaining = std::chrono::milliseconds(wire::leading_number(reply.substr(5)));
@@ -296,8 +289,7 @@ command random_bulk_write(shard_conversation& self) {
 task run_bulk(shard_conversation self) {
   cluster_client client(self.context.shards, self.any_node());
   for (auto rounds = 2 + self.rng.below(8); rounds > 0; --rounds) {
-    client.send(random_bulk_write(self));
-    const auto reply = co_await client.reply();
+    const auto reply = co_await client.reply_to(random_bulk_write(self));
     if (self.is_refusal(reply) || is_indeterminate(reply))
       client.connect(self.any_node());
   }
@@ -312,8 +304,7 @@ task run_large_write(shard_conversation self) {
   const std::string value(std::min(max_chunks * holder.settings().slot_chunk_bytes, max_bytes), 'x');
   const command write{"SET", self.tag + "large", value, "PX", "2000"};
   cluster_client client(shards, self.any_node());
-  client.send(write);
-  const auto reply = co_await client.reply();
+  const auto reply = co_await client.reply_to(write);
   self.is_refusal(reply);
 }
 
@@ -334,12 +325,10 @@ task run_publisher(shard_conversation self) {
   auto& shards = self.context.shards;
   const auto listening = self.any_node();
   redis_client subscriber(shards.shard(listening.shard), listening.node);
-  subscriber.send({"SUBSCRIBE", self.name});
-  co_await subscriber.replies();
+  co_await subscriber.replies_to({"SUBSCRIBE", self.name});
   cluster_client client(shards, self.any_node());
   for (std::uint64_t number = 1, count = 1 + self.rng.below(4); number <= count; ++number) {
-    client.send({"PUBLISH", self.name, std::to_string(number)});
-    co_await client.reply();
+    co_await client.reply_to({"PUBLISH", self.name, std::to_string(number)});
   }
   co_await shards.sleep(1s);
   const auto received = shards.shard(listening.shard).sockets().receive(subscriber.id());
@@ -360,15 +349,14 @@ task move_between(shard_conversation self, std::size_t source, std::size_t targe
   auto& shards = self.context.shards;
   const auto& committed = shards.handovers();
   redis_client asked(shards.shard(target), shards.pick_node(target, self.rng).node);
-  asked.send({"CLUSTER", "MYID"});
-  const auto id = co_await asked.replies();
+  const auto id = co_await asked.replies_to({"CLUSTER", "MYID"});
   if (!id[0].starts_with('$'))
     co_return;
   const auto moves = committed.history(self.slot()).moves;
   const bool is_due = committed.holder(self.slot()) == source && source != target;
   redis_client client(shards.shard(source), shards.pick_node(source, self.rng).node);
-  client.send({"CLUSTER", "SETSLOT", std::to_string(self.slot()), "MIGRATING", wire::last_bulk(id[0])});
-  const auto replies = co_await client.replies();
+  const auto replies = co_await client.replies_to(
+      {"CLUSTER", "SETSLOT", std::to_string(self.slot()), "MIGRATING", wire::last_bulk(id[0])});
   self.context.log(fmt::format("{}: moving slot {} from shard {} to {}: {}", self.name, self.slot(), source,
                                target, to_string(command{replies[0]})));
   if (replies[0] == "+OK\r\n" && is_due && committed.history(self.slot()).moves == moves)
@@ -403,11 +391,9 @@ task run_leave(shard_conversation self) {
   }
   const auto asked = shards.pick_node(self.rng.below(last), self.rng);
   redis_client client(shards.shard(asked.shard), asked.node);
-  client.send({"CLUSTER", "FORGET", shards.handovers().state(last).name});
-  const auto replies = co_await client.replies();
+  const auto replies = co_await client.replies_to({"CLUSTER", "FORGET", shards.handovers().state(last).name});
   context.log(fmt::format("{}: forgetting shard {}: {}", self.name, last, to_string(command{replies[0]})));
-  const auto absence = uniform(self.rng, 0ms, 1s);
-  co_await shards.sleep(absence);
+  co_await shards.sleep(uniform(self.rng, 0ms, 1s));
   for (const auto joining = join_shards(shards, last, self.rng); !joining.is_done();)
     co_await shards.sleep(subtask_poll_interval);
   context.is_resizing = false;

@@ -88,12 +88,6 @@ std::vector<std::size_t> sharded_cluster::live_shards() const {
   return indexes;
 }
 
-shard_machine sharded_cluster::pick_node(std::size_t index, random_source& rng) const {
-  auto nodes = shard(index).ids();
-  std::erase_if(nodes, [&](replica_id id) { return !shard(index).running(id); });
-  return {index, rng.pick(nodes.empty() ? shard(index).ids() : nodes)};
-}
-
 // ---- time
 
 bool sharded_cluster::run_until(const std::function<bool()>& condition, instant deadline) {
@@ -184,9 +178,9 @@ task form_shards(sharded_cluster& shards, std::size_t owners) {
   for (std::size_t index = 0; index < owners; ++index)
     while (committed.state(index).table.slots_of(committed.state(index).name).empty()) {
       redis_client client(shards.shard(index), shards.pick_node(index, rng).node);
-      client.send({"CLUSTER", "ADDSLOTSRANGE", std::to_string(cluster::slot_count * index / owners),
-                   std::to_string(cluster::slot_count * (index + 1) / owners - 1)});
-      const auto replies = co_await client.replies();
+      const auto replies = co_await client.replies_to(
+          {"CLUSTER", "ADDSLOTSRANGE", std::to_string(cluster::slot_count * index / owners),
+           std::to_string(cluster::slot_count * (index + 1) / owners - 1)});
       if (replies[0] != "+OK\r\n")
         co_await shards.sleep(operator_retry_interval);
     }
@@ -208,8 +202,8 @@ task join_shards(sharded_cluster& shards, std::size_t joining, random_source rng
     const auto asked = shards.pick_node(is_invited ? 0 : joining, rng);
     const auto met = shards.pick_node(is_invited ? joining : 0, rng);
     redis_client client(shards.shard(asked.shard), asked.node);
-    client.send({"CLUSTER", "MEET", site{met.shard}.host_of(met.node), std::to_string(site::client_port)});
-    const auto replies = co_await client.replies();
+    const auto replies = co_await client.replies_to(
+        {"CLUSTER", "MEET", site{met.shard}.host_of(met.node), std::to_string(site::client_port)});
     co_await shards.sleep(replies[0] == "+OK\r\n" ? operator_poll_interval : operator_retry_interval);
   }
 }

@@ -44,7 +44,9 @@ class sharded_cluster {
     return testkit::locate(shards_, address);
   }
   /// A running node of the shard, or any node if there is none.
-  shard_machine pick_node(std::size_t index, random_source& rng) const;
+  shard_machine pick_node(std::size_t index, random_source& rng) const {
+    return {index, shard(index).pick_node(rng)};
+  }
 
   // ---- time. Precondition: there is a shard.
 

@@ -113,11 +113,9 @@ class sharded_run {
  private:
   static std::string prefix_of(std::size_t shard) { return fmt::format("shard {}: ", shard); }
 
-  /// The clients belong to the whole run, so a shard's own context serves only its repairs.
   void add_shard(const server_schedule& plan) {
     const auto index = shards_.add_shard(cluster_options_of(plan, nullptr));
-    repair_contexts_.push_back({shards_.shard(index)});
-    nodes_.emplace_back(repair_contexts_.back(), random_source(plan.seed, shard_repair_rng_stream),
+    nodes_.emplace_back(shards_.shard(index), random_source(plan.seed, shard_repair_rng_stream),
                         monitor_.notes(prefix_of(index)));
     monitor_.watch(nodes_.back(), prefix_of(index));
   }
@@ -250,7 +248,6 @@ class sharded_run {
   run_result& result_ = monitor_.result;
   sharded_cluster shards_;
   link_faults links_{shards_, plan_.network, monitor_.notes("between shards: ")};
-  std::deque<workload_context> repair_contexts_;
   std::deque<server_nodes> nodes_;
   std::deque<fault_injector> injectors_;
   shard_context context_{shards_, plan_, monitor_.notes("")};

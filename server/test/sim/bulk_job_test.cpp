@@ -1,6 +1,6 @@
 // Flow control in a simulated cluster: what small clients and the job itself get.
 
-#include "server/sim/bulk_job.hpp"
+#include "server/sim/steady_state_checks.hpp"
 #include "server/sim/wire.hpp"
 #include "server/test/sim/server_fixture.hpp"
 

@@ -1,6 +1,6 @@
 // What the clients of all nodes get while nodes are short of memory.
 
-#include "server/sim/short_memory.hpp"
+#include "server/sim/steady_state_checks.hpp"
 #include "server/test/sim/server_fixture.hpp"
 
 #include <fmt/format.h>

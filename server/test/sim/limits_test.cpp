@@ -1,6 +1,6 @@
 // The nodes do not run out of memory or disk space together.
 
-#include "server/sim/small_disks.hpp"
+#include "server/sim/steady_state_checks.hpp"
 #include "server/test/sim/server_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -109,7 +109,7 @@ TEST_CASE("limits: after any load on small disks, deleting half of the data brin
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
     CAPTURE(seed);
     server_fixture cluster({.replicas = seed == 1 ? 1U : 3U, .seed = seed});
-    REQUIRE(testkit::check_small_disks(cluster, {seed, 0}) == std::vector<std::string>{});
+    REQUIRE(testkit::chaos::check_small_disks(cluster, {seed, 0}) == std::vector<std::string>{});
     CHECK(cluster.warnings.find("disk space is low") != std::string::npos);
   }
 }

@@ -1,8 +1,27 @@
 #pragma once
+// The checks that a chaos run makes of a healthy cluster, after its faults have ended.
 
 #include "server/sim/server_cluster.hpp"
 
 namespace troupe::testkit::chaos {
+
+/// Checks that deleting data always helps when the disks are full (server/docs/design/exhaustion.md).
+/// Shrinks the disks of a healthy cluster, and fills them with every kind of write while single nodes fail.
+/// Then deletes half of the data: no deletion may fail, and writes must work again.
+/// Returns the violations. If there are any, the cluster must not run again.
+///
+/// Does nothing if the cluster has more than a few kilobytes of data, because it deletes only its own keys.
+std::vector<std::string> check_small_disks(server_cluster& cluster, random_source rng);
+
+/// Slows the uplink of one node of a healthy cluster, usually the leader, while clients write through the
+/// others. All of them must be served promptly again within a bound, although the fault lasts. Returns the
+/// violations. Precondition: there are at least three nodes.
+std::vector<std::string> check_slow_uplink(server_cluster& cluster, random_source& rng);
+
+/// Makes one node of a healthy cluster reload or halt, often the leader. The others must keep serving writes,
+/// and no client of that node may wait for ever. Given more memory, it must serve again. Returns the
+/// violations. Precondition: there are at least three nodes.
+std::vector<std::string> check_short_memory(server_cluster& cluster, random_source& rng);
 
 /// What slows a bulk job down, besides nodes that apply at different rates.
 enum class bulk_obstacle {
