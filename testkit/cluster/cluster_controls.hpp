@@ -74,8 +74,8 @@ class cluster_controls {
 
   // ---- the network
 
-  /// Partitions these replicas from the rest until `heal`. Clients still reach every replica. Throws if
-  /// `inside` has none or all of the replicas.
+  /// Partitions these replicas from the rest until `heal`, also from nodes that are added later. Clients
+  /// still reach every replica. Throws if `inside` has none or all of the replicas.
   void isolate(const std::vector<replica_id>& inside);
   /// Restores all links that are cut.
   void heal() { network().heal(); }

@@ -452,4 +452,18 @@ TEST_CASE("members: random faults add, replace and remove nodes") {
     CHECK_MESSAGE(count >= 3, event);
 }
 
+TEST_CASE_FIXTURE(testkit::cluster_fixture<3>,
+                  "node members: an isolated node stays cut off from later ones") {
+  const replica_id isolated{2};
+  REQUIRE(put("k", "old"));
+  isolate({isolated});
+  const auto added = add_node();
+  CHECK(network().is_cut(added, isolated));
+  CHECK(network().is_cut(isolated, added));
+  REQUIRE(run_until([&] { return status(added).phase == node_phase::ready; }, now() + 30s));
+  heal();
+  CHECK_FALSE(network().is_cut(added, isolated));
+  CHECK_FALSE(network().is_cut(add_node(), isolated));
+}
+
 } // namespace troupe::test::members_test

@@ -86,6 +86,7 @@ void network_links::heal_one_way(replica_id from, replica_id to) {
 
 void network_links::heal() {
   cuts_.clear();
+  isolated_.clear();
   notify_change();
 }
 

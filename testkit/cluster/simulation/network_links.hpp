@@ -106,6 +106,7 @@ class network_links {
   link_quality client_quality_;
   std::map<direction, link_quality> overrides_;
   std::set<direction> cuts_;
+  std::set<replica_id> isolated_; ///< until `heal`, they are also cut from each replica that is added
   std::size_t replicas_;
   bool can_hold_;
   bool has_clients_;

@@ -111,6 +111,13 @@ void virtual_network::isolate(const std::vector<replica_id>& inside,
   for (const auto id : inside)
     check_replica(id, replicas.size());
   links.partition(inside, replicas, "isolate");
+  links.isolated_.insert(inside.begin(), inside.end());
+}
+
+void virtual_network::add_replica() {
+  const replica_id added{static_cast<std::uint16_t>(links.replicas_++)};
+  if (!links.isolated_.empty())
+    links.cut({added}, std::vector(links.isolated_.begin(), links.isolated_.end()));
 }
 
 virtual_network::transit virtual_network::send(replica_id from, replica_id to, std::string_view bytes,

@@ -42,7 +42,7 @@ class virtual_network {
 
   network_links links;
 
-  void add_replica() { ++links.replicas_; }
+  void add_replica();
   void on_change(std::function<void()> hook) { links.on_change_ = std::move(hook); }
   void on_take(std::function<void(const network_links::held_message&)> hook) {
     links.on_take_ = std::move(hook);
@@ -51,8 +51,8 @@ class virtual_network {
   /// Sends a message, subject to the faults of its link.
   transit send(replica_id from, replica_id to, std::string_view bytes, instant now);
 
-  /// Partitions `inside` from the rest of `replicas`. Throws `usage_error` unless it is a proper part of
-  /// them.
+  /// Partitions `inside` from the rest of `replicas`, and from later ones. Throws `usage_error` unless it is
+  /// a proper part of them.
   void isolate(const std::vector<replica_id>& inside, const std::vector<replica_id>& replicas);
   /// Like `held`, but valid only until the next message is sent or taken.
   const std::vector<network_links::held_message>& held_view() const { return links.held_; }
