@@ -36,6 +36,14 @@ bool has_had_no_time(test_cluster& cluster) {
 
 } // namespace
 
+std::optional<reply> reply_of(const tracked_request& request) {
+  if (request.reply)
+    return reply{outcome::ok, request.reply->value.value_or("")};
+  if (request.outcome)
+    return reply{*request.outcome, request.problem};
+  return std::nullopt;
+}
+
 client_cluster& clients_of(test_cluster& cluster) { return *cluster.cluster_; }
 
 test_cluster::test_cluster(cluster_options options) {
@@ -57,6 +65,9 @@ std::optional<std::string> test_cluster::execute(command cmd, duration timeout) 
 }
 request_number test_cluster::submit(command cmd, replica_id client, replica_id to, retry_policy retry) {
   return cluster_->submit(std::move(cmd), client, to, retry);
+}
+request_number test_cluster::submit(command cmd, reply_callback on_reply, replica_id client, replica_id to) {
+  return cluster_->submit(std::move(cmd), std::move(on_reply), client, to);
 }
 void test_cluster::resend(request_number number, replica_id to) {
   cluster_->replicas("a node sends its requests again by itself").resend(number, to);
@@ -100,8 +111,18 @@ reply test_cluster::transfer_leadership(replica_id at, std::string_view to) {
 reply test_cluster::with_state(replica_id at, state_function function, freshness wanted) {
   return cluster_->nodes().with_state(at, std::move(function), wanted);
 }
+void test_cluster::with_state(replica_id at, state_function function, reply_callback on_reply,
+                              freshness wanted) {
+  check_usage(on_reply != nullptr, "the callback is empty");
+  cluster_->nodes().with_state(at, std::move(function), wanted, std::move(on_reply));
+}
 reply test_cluster::read_stale(replica_id at, const command& cmd) {
-  return cluster_->nodes("stale reads").read_stale(at, cmd);
+  auto& nodes = cluster_->nodes("stale reads");
+  return *nodes.await(nodes.begin_stale_read(at, cmd)).reply;
+}
+void test_cluster::read_stale(replica_id at, const command& cmd, reply_callback on_reply) {
+  check_usage(on_reply != nullptr, "the callback is empty");
+  cluster_->nodes("stale reads").begin_stale_read(at, cmd, std::move(on_reply));
 }
 reply test_cluster::backup(replica_id at, const std::string& file) {
   return cluster_->nodes().backup(at, file);

@@ -128,6 +128,11 @@ struct tracked_request {
 };
 /// Numbers the requests of a cluster, from 0.
 using request_number = std::size_t;
+/// Gets the result of a call that does not run the cluster. It is called once, while the cluster runs, and
+/// may use the cluster like a callback of `schedule_at`. It is not called if the cluster is destroyed first.
+using reply_callback = std::move_only_function<void(reply)>;
+/// Returns the result of a request, or nullopt while it is pending.
+std::optional<reply> reply_of(const tracked_request& request);
 
 /// Runs replicas and their clients on the calling thread. The same seed and calls produce the same run.
 /// cluster_controls.hpp has the general rules, and the calls for time, faults and inspection.
@@ -158,6 +163,9 @@ class test_cluster : public cluster_controls {
   /// `to` is down, or `retry` is not the default.
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
                         retry_policy retry = {});
+  /// The same with a callback for its outcome.
+  request_number submit(command cmd, reply_callback on_reply, replica_id client = first_client,
+                        replica_id to = no_replica);
   /// Sends a request again, even if it has completed. Throws if there is no such request, and for nodes.
   void resend(request_number number, replica_id to);
   /// Returns a request. The reference stays valid, and shows later replies. Throws if there is none.
@@ -214,6 +222,10 @@ class test_cluster : public cluster_controls {
   reply backup(replica_id at, const std::string& file);
   /// Has the node replace its log by a snapshot now.
   reply snapshot(replica_id at);
+  /// `with_state` and `read_stale` with a callback. They return at once.
+  void with_state(replica_id at, state_function function, reply_callback on_reply,
+                  freshness wanted = freshness::linearizable);
+  void read_stale(replica_id at, const command& cmd, reply_callback on_reply);
   /// Does what `troupe::load_backup` does.
   loaded_state load_backup(const std::string& file) const;
   /// Sets the `on_status` of all nodes, which gets each change from now on, and may use the cluster. A node

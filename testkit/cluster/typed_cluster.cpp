@@ -7,14 +7,6 @@
 
 namespace troupe::testkit {
 
-std::optional<reply> reply_of(const tracked_request& request) {
-  if (request.reply)
-    return reply{outcome::ok, request.reply->value.value_or("")};
-  if (request.outcome)
-    return reply{*request.outcome, request.problem};
-  return std::nullopt;
-}
-
 reply reply_of(const test_cluster& cluster, const command& sent, std::optional<std::string> value,
                bool is_read) {
   if (value)

@@ -23,8 +23,6 @@ state_invariant invariant_of(Function check) {
 /// Turns what `test_cluster::execute` has returned into the reply of a node.
 reply reply_of(const test_cluster& cluster, const command& sent, std::optional<std::string> value,
                bool is_read);
-/// Returns nullopt while the request is pending.
-std::optional<reply> reply_of(const tracked_request& request);
 /// Removes the default of `make_state`.
 /// @throws usage_error for course replicas, whose commands are text
 cluster_options without_default_state(cluster_options options);
@@ -56,6 +54,14 @@ class typed_cluster : public test_cluster {
     typed::require_read<Program, Command>();
     return decode_reply<Program, Command>(sent, test_cluster::read_stale(at, sent));
   }
+  /// The same without running the cluster.
+  /// @param on_result  gets a `result_of<State, Command>`, like a `reply_callback`
+  template <class Program = State, class Command, std::invocable<result_of<Program, Command>> Callback>
+  void read_stale(replica_id at, const Command& cmd, Callback on_result) {
+    const auto sent = encode_command<Program>(cmd);
+    typed::require_read<Program, Command>();
+    test_cluster::read_stale(at, sent, decoding<Program, Command>(sent, std::move(on_result)));
+  }
 
   /// A request of this cluster, which knows the type of its reply.
   template <class Program, class Command>
@@ -68,6 +74,13 @@ class typed_cluster : public test_cluster {
   ticket<Program, Command> submit(const Command& cmd, replica_id client = first_client,
                                   replica_id to = no_replica) {
     return {test_cluster::submit(encode_command<Program>(cmd), client, to)};
+  }
+  /// The same with a callback, as for `read_stale`.
+  template <class Program = State, class Command, std::invocable<result_of<Program, Command>> Callback>
+  ticket<Program, Command> submit(const Command& cmd, Callback on_result, replica_id client = first_client,
+                                  replica_id to = no_replica) {
+    const auto sent = encode_command<Program>(cmd);
+    return {test_cluster::submit(sent, decoding<Program, Command>(sent, std::move(on_result)), client, to)};
   }
   /// Returns the result of a request, or nullopt while it is pending.
   template <class Program, class Command>
@@ -87,6 +100,12 @@ class typed_cluster : public test_cluster {
   reply with_state(replica_id at, Function function, freshness wanted = freshness::linearizable) {
     return test_cluster::with_state(at, typed::on_typed_state<Program>(std::move(function)), wanted);
   }
+  template <class Program = State, class Function>
+  void with_state(replica_id at, Function function, reply_callback on_reply,
+                  freshness wanted = freshness::linearizable) {
+    test_cluster::with_state(at, typed::on_typed_state<Program>(std::move(function)), std::move(on_reply),
+                             wanted);
+  }
 
   using test_cluster::restart;
   /// Restarts a node with this struct.
@@ -102,6 +121,14 @@ class typed_cluster : public test_cluster {
   template <class Program = State>
   typed_loaded_state<Program> load_backup(const std::string& file) const {
     return typed_loaded_state<Program>(test_cluster::load_backup(file));
+  }
+
+ private:
+  template <class Program, class Command, class Callback>
+  static reply_callback decoding(const command& sent, Callback on_result) {
+    return [sent, next = std::move(on_result)](const reply& received) mutable {
+      next(decode_reply<Program, Command>(sent, received));
+    };
   }
 };
 

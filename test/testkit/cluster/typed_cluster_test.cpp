@@ -32,6 +32,23 @@ TEST_CASE_FIXTURE(typed_fixture<v1::shop>,
   CHECK(cluster.execute(v1::look{"tea"}, 1s).error().outcome == outcome::no_effect);
 }
 
+TEST_CASE_FIXTURE(typed_fixture<v1::shop>,
+                  "typed cluster: callbacks get typed results, and may use the cluster") {
+  const auto at = cluster.elect();
+  std::vector<std::string> seen;
+  const auto look = [&](reply) {
+    cluster.read_stale(at, v1::look{"tea"}, [&](const auto& item) { seen.push_back(show(item)); });
+  };
+  cluster.submit(v1::stock{"tea", 2}, [&, token = std::make_unique<int>()](const auto& stocked) {
+    CHECK(stocked);
+    cluster.with_state(
+        at, [&](const v1::shop& shop) { seen.push_back(show(shop.sold)); }, look);
+  });
+  CHECK(seen.empty());
+  cluster.run_for(2s);
+  CHECK(seen == std::vector<std::string>{"0", "{count: 2}"});
+}
+
 TEST_CASE(
     "typed cluster: a rolling upgrade can go back until its last node, and then takes the new commands") {
   for (const std::size_t replicas : {1U, 3U, 5U}) {

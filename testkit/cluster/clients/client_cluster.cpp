@@ -80,6 +80,27 @@ request_number client_cluster::submit(command cmd, replica_id client, replica_id
   return send_request(std::move(cmd), client, to, retry, call);
 }
 
+request_number client_cluster::submit(command cmd, reply_callback on_reply, replica_id client,
+                                      replica_id to) {
+  check_usage(on_reply != nullptr, "the callback is empty");
+  const auto number = submit(std::move(cmd), client, to);
+  log().callbacks.emplace(number, std::move(on_reply));
+  if (request(number).outcome)
+    announce(number);
+  return number;
+}
+
+void client_cluster::announce(request_number number) {
+  if (auto found = log().callbacks.extract(number))
+    call_soon(std::move(found.mapped()), *reply_of(request(number)));
+}
+
+void client_cluster::call_soon(reply_callback on_reply, reply result) {
+  if (on_reply)
+    schedule_at(now(), [callback = std::make_shared<reply_callback>(std::move(on_reply)),
+                        given = std::move(result)] { (*callback)(given); });
+}
+
 const tracked_request& client_cluster::request(request_number number, call_name call) const {
   if (number >= requests().size())
     throw_usage_error(call,

@@ -42,6 +42,7 @@ class client_cluster : public cluster_controls {
  public:
   request_number submit(command cmd, replica_id client = first_client, replica_id to = no_replica,
                         retry_policy retry = {}, call_name call = "submit");
+  request_number submit(command cmd, reply_callback on_reply, replica_id client, replica_id to);
   const tracked_request& request(request_number number, call_name call = "request") const;
   const std::deque<tracked_request>& requests() const { return log().all; }
   /// Returns the request with this MID, or null.
@@ -79,6 +80,10 @@ class client_cluster : public cluster_controls {
   /// Checks a request, and adds it to the log.
   request_number track(command cmd, replica_id client, retry_policy retry, call_name call);
   void check_entry_size(const command& cmd, std::size_t bytes, call_name call) const;
+  /// Call when a request has got its outcome.
+  void announce(request_number number);
+  /// Calls the function, if there is one, outside the actors.
+  void call_soon(reply_callback on_reply, reply result);
 
  private:
   virtual request_log& log() const = 0;

@@ -24,6 +24,7 @@ struct request_log {
   std::map<std::string, request_number> by_mid;
   /// With a trace: the record of each request's reply, or else of its first sending. By MID.
   std::map<std::string, trace::context> records;
+  std::map<request_number, reply_callback> callbacks; ///< of pending requests
   instant last_timestamp{};
 };
 

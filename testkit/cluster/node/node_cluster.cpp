@@ -209,7 +209,8 @@ void node_cluster::complete(request_number number, reply result) {
   tracked.outcome = result.outcome;
   if (result.outcome != outcome::ok) {
     tracked.problem = std::move(result.value);
-    return report_if_read_has_thrown(tracked.command, tracked.problem);
+    report_if_read_has_thrown(tracked.command, tracked.problem);
+    return announce(number);
   }
   if (sim_.trace().recorder()) {
     const trace::context_scope trace_scope(trace::current);
@@ -221,6 +222,7 @@ void node_cluster::complete(request_number number, reply result) {
   ++tracked.ok_replies;
   tracked.replied_at = requests_.next_timestamp(now());
   tracked.reply = {tracked.last_target, std::move(result.value)};
+  announce(number);
 }
 
 void node_cluster::report_if_read_has_thrown(const command& cmd, std::string_view problem) {

@@ -57,6 +57,9 @@ class node_cluster final : public client_cluster, simulated_program {
   /// Likewise for `transfer_leadership`, and for a backup that stays in memory.
   std::shared_ptr<const admin_call> begin_transfer(replica_id at, std::string_view to, call_name call = {});
   std::shared_ptr<const admin_call> begin_backup(replica_id at, call_name call = {});
+  /// Likewise for `read_stale`. The callback is optional.
+  std::shared_ptr<const admin_call> begin_stale_read(replica_id at, const command& cmd,
+                                                     reply_callback on_reply = nullptr, call_name call = {});
   /// Runs until one of those has a result.
   admin_call await(const std::shared_ptr<const admin_call>& result, call_name call = {});
   /// From its next start, a founder lists only the founders.
@@ -78,7 +81,7 @@ class node_cluster final : public client_cluster, simulated_program {
   state_comparison compare_states(replica_id at);
   loaded_state load_directory(replica_id id);
   reply with_state(replica_id at, state_function function, freshness wanted);
-  reply read_stale(replica_id at, const command& cmd);
+  void with_state(replica_id at, state_function function, freshness wanted, reply_callback on_reply);
   reply backup(replica_id at, const std::string& file);
   reply snapshot(replica_id at);
   loaded_state load_backup(const std::string& file) const;
@@ -143,7 +146,7 @@ class node_cluster final : public client_cluster, simulated_program {
   void report_if_read_has_thrown(const command& cmd, std::string_view problem);
   void abandon(request_number number);
   std::shared_ptr<const admin_call>
-  submit_admin(replica_id at, actors::submission request, call_name call,
+  submit_admin(replica_id at, actors::submission request, call_name call, reply_callback on_reply = nullptr,
                std::shared_ptr<admin_call> result = std::make_shared<admin_call>());
 
   // ---- checks

@@ -108,12 +108,12 @@ replica_id node_cluster::add_node(replica_id namesake) {
 }
 
 std::shared_ptr<const node_cluster::admin_call>
-node_cluster::submit_admin(replica_id at, actors::submission request, call_name call,
+node_cluster::submit_admin(replica_id at, actors::submission request, call_name call, reply_callback on_reply,
                            std::shared_ptr<admin_call> result) {
   sim_.controlled(at, call);
   if (!sim_.is_alive(at))
     throw_usage_error(call, fmt::format("{} is down, so nothing can be submitted there", to_string(at)));
-  node_at(at)->submit_admin(std::move(request), result);
+  node_at(at)->submit_admin(std::move(request), result, std::move(on_reply));
   return result;
 }
 

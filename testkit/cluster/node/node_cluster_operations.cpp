@@ -33,6 +33,12 @@ class simulated_backup final : public actors::backup_sink {
   instant ready_at_;
 };
 
+actors::submission state_request(state_function function, freshness wanted) {
+  check_usage(function != nullptr, "the function is empty", "with_state");
+  return {
+      .is_read = true, .wanted = wanted, .task = std::make_shared<actors::state_task>(std::move(function))};
+}
+
 } // namespace
 
 std::shared_ptr<const node_cluster::admin_call>
@@ -41,27 +47,29 @@ node_cluster::begin_transfer(replica_id at, std::string_view to, call_name call)
 }
 
 reply node_cluster::with_state(replica_id at, state_function function, freshness wanted) {
-  check_usage(function != nullptr, "the function is empty");
-  const auto task = std::make_shared<actors::state_task>(actors::state_task{std::move(function)});
-  auto answer =
-      *await(submit_admin(at, {.is_read = true, .wanted = wanted, .task = task}, "with_state")).reply;
-  task->function = [](const state_machine&, log_index) {}; // a node that is paused must not run it later
+  const auto request = state_request(std::move(function), wanted);
+  auto answer = *await(submit_admin(at, request, "with_state")).reply;
+  request.task->function = [](const state_machine&, log_index) {}; // a paused node must not run it later
   return answer;
 }
 
+void node_cluster::with_state(replica_id at, state_function function, freshness wanted,
+                              reply_callback on_reply) {
+  submit_admin(at, state_request(std::move(function), wanted), "with_state", std::move(on_reply));
+}
+
 /// It is no tracked request, because `verify` takes each of those to be linearizable.
-reply node_cluster::read_stale(replica_id at, const command& cmd) {
-  sim_.controlled(at);
-  check_usage(!cmd.empty(), "a command must have a name");
-  check_request_size({{}, cmd}, "read_stale");
-  if (!initial_states_[installed(at)]->is_read(cmd))
-    return {outcome::no_effect, actors::write_cannot_be_stale};
-  const auto call =
-      submit_admin(at, {.command = cmd, .is_read = true, .wanted = freshness::stale}, "read_stale");
-  auto answer = *await(call).reply;
-  if (answer.outcome != outcome::ok)
-    report_if_read_has_thrown(cmd, answer.value);
-  return answer;
+std::shared_ptr<const node_cluster::admin_call>
+node_cluster::begin_stale_read(replica_id at, const command& cmd, reply_callback on_reply, call_name call) {
+  sim_.controlled(at, call);
+  check_usage(!cmd.empty(), "a command must have a name", call);
+  check_request_size({{}, cmd}, call);
+  if (initial_states_[installed(at)]->is_read(cmd))
+    return submit_admin(at, {.command = cmd, .is_read = true, .wanted = freshness::stale}, call,
+                        std::move(on_reply));
+  const reply refusal{outcome::no_effect, actors::write_cannot_be_stale};
+  call_soon(std::move(on_reply), refusal);
+  return std::make_shared<admin_call>(admin_call{refusal});
 }
 
 void node_cluster::on_status(std::function<void(replica_id, const node_status&)> callback) {
@@ -74,7 +82,7 @@ std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_backup(repli
   const auto result = std::make_shared<admin_call>();
   const auto task = std::make_shared<actors::state_task>();
   task->backup = std::make_shared<simulated_backup>(sim_, result);
-  submit_admin(at, {.is_read = true, .task = task}, call, result);
+  submit_admin(at, {.is_read = true, .task = task}, call, nullptr, result);
   backups_.push_back({requests_.next_timestamp(now()), machines_[at.value].program, result});
   return result;
 }

@@ -8,6 +8,48 @@
 
 namespace troupe::testkit {
 
+/// A tracked request, or any other call. A node that has crashed answers nobody.
+class node_cluster::simulated_node::call final : public actors::caller {
+ public:
+  call(simulated_node& node, request_number number) : node_(node), number_(number) {}
+  call(simulated_node& node, const actors::submission& request, std::shared_ptr<admin_call> result,
+       reply_callback on_reply)
+      : node_(node), command_(request.command), result_(std::move(result)), on_reply_(std::move(on_reply)),
+        is_backup_(request.task && request.task->backup) {}
+
+  void deliver(reply result) override {
+    if (!node_.host_.is_alive() || (is_backup_ && result.outcome == outcome::ok))
+      return;
+    if (result_) {
+      finish(std::move(result));
+    } else if (node_.pending_.erase(number_) > 0) {
+      node_.cluster_.complete(number_, std::move(result));
+    } else {
+      node_.sim_.add_violation(fmt::format("one reply per request: {} has answered {} again",
+                                           to_string(node_.host_.id),
+                                           node_.cluster_.requests_.all[number_].mid));
+    }
+  }
+  void deliver_comparison(state_comparison result) override {
+    *result_ = {reply{outcome::ok, {}}, std::move(result)};
+  }
+  bool has_result() const { return result_->reply.has_value(); }
+  void finish(reply result) {
+    if (!command_.empty() && result.outcome != outcome::ok)
+      node_.cluster_.report_if_read_has_thrown(command_, result.value);
+    result_->reply = result;
+    node_.cluster_.call_soon(std::exchange(on_reply_, nullptr), std::move(result));
+  }
+
+ private:
+  simulated_node& node_;
+  request_number number_{};
+  command command_; ///< of a stale read
+  std::shared_ptr<admin_call> result_;
+  reply_callback on_reply_;
+  bool is_backup_ = false;
+};
+
 node_cluster::simulated_node::simulated_node(node_cluster& cluster, machine& host)
     : cluster_(cluster), host_(host), runtime_(make_setup(), *host.storage.disk, *this) {
   runtime_.start();
@@ -22,8 +64,9 @@ node_cluster::simulated_node::~simulated_node() {
       open->close(has_power);
   for (const auto number : pending_)
     cluster_.abandon(number);
-  for (const auto& result : admin_calls_)
-    result->reply = result->reply.value_or(reply{outcome::unknown, std::string(node_has_crashed)});
+  for (const auto& open : admin_calls_)
+    if (!open->has_result())
+      open->finish({outcome::unknown, std::string(node_has_crashed)});
 }
 
 actors::node_runtime_setup node_cluster::simulated_node::make_setup() {
@@ -112,37 +155,6 @@ void node_cluster::simulated_node::schedule(duration delay, std::function<void()
 
 // ---- requests
 
-/// A tracked request, or any other call. A node that has crashed answers nobody.
-class node_cluster::simulated_node::call final : public actors::caller {
- public:
-  call(simulated_node& node, request_number number) : node_(node), number_(number) {}
-  call(simulated_node& node, std::shared_ptr<admin_call> result, bool is_backup)
-      : node_(node), result_(std::move(result)), is_backup_(is_backup) {}
-
-  void deliver(reply result) override {
-    if (!node_.host_.is_alive() || (is_backup_ && result.outcome == outcome::ok))
-      return;
-    if (result_) {
-      result_->reply = std::move(result);
-    } else if (node_.pending_.erase(number_) > 0) {
-      node_.cluster_.complete(number_, std::move(result));
-    } else {
-      node_.sim_.add_violation(fmt::format("one reply per request: {} has answered {} again",
-                                           to_string(node_.host_.id),
-                                           node_.cluster_.requests_.all[number_].mid));
-    }
-  }
-  void deliver_comparison(state_comparison result) override {
-    *result_ = {reply{outcome::ok, {}}, std::move(result)};
-  }
-
- private:
-  simulated_node& node_;
-  request_number number_{};
-  std::shared_ptr<admin_call> result_;
-  bool is_backup_ = false;
-};
-
 std::string node_cluster::simulated_node::submit(request_number number) {
   const auto& cmd = cluster_.requests_.all[number].command;
   actors::submission request{cmd, cluster_.is_read_for_its_node(number)};
@@ -155,10 +167,10 @@ std::string node_cluster::simulated_node::submit(request_number number) {
 }
 
 void node_cluster::simulated_node::submit_admin(actors::submission request,
-                                                std::shared_ptr<admin_call> result) {
-  std::erase_if(admin_calls_, [](const auto& earlier) { return earlier->reply.has_value(); });
-  admin_calls_.push_back(result);
-  accept(request, std::make_shared<call>(*this, std::move(result), request.task && request.task->backup));
+                                                std::shared_ptr<admin_call> result, reply_callback on_reply) {
+  std::erase_if(admin_calls_, [](const auto& earlier) { return earlier->has_result(); });
+  admin_calls_.push_back(std::make_shared<call>(*this, request, std::move(result), std::move(on_reply)));
+  accept(request, admin_calls_.back());
   pass_on(std::move(request));
 }
 

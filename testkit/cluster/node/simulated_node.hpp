@@ -23,7 +23,7 @@ class node_cluster::simulated_node final : public simulated_process, actors::nod
   /// Submits a tracked request, and returns its MID.
   std::string submit(request_number number);
   /// Submits what is no command. The result is set when it completes, or when the node crashes.
-  void submit_admin(actors::submission request, std::shared_ptr<admin_call> result);
+  void submit_admin(actors::submission request, std::shared_ptr<admin_call> result, reply_callback on_reply);
   const node_status& status() const { return status_; }
   void reset_connections();
   /// Makes the open connections discard what this node sends, or what it is sent.
@@ -61,7 +61,7 @@ class node_cluster::simulated_node final : public simulated_process, actors::nod
   std::deque<std::pair<std::function<void()>, trace::context>> queued_input_;
   std::vector<std::weak_ptr<virtual_connection>> ends_;
   std::set<request_number> pending_;
-  std::vector<std::shared_ptr<admin_call>> admin_calls_;
+  std::vector<std::shared_ptr<call>> admin_calls_;
   node_status status_;
   std::optional<node_status> announced_; ///< without indexes
   bool has_unannounced_status_ = false;

@@ -187,6 +187,7 @@ void course_cluster::on_reply(const json::envelope& reply) {
       tracked.reply = {reply.src, reply.value};
       if (sim_.trace().recorder())
         requests_.records[tracked.mid] = trace::current;
+      announce(request_no);
     } else if (!checker_.is_read(tracked.command) && reply.value && tracked.reply->value &&
                reply.value != tracked.reply->value)
       sim_.add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {} and {}",
