@@ -1,20 +1,10 @@
 #include "protocol/random_source.hpp"
 
+#include "protocol/splitmix64.hpp"
+
 #include <stdexcept>
 
 namespace troupe {
-
-namespace {
-
-/// The splitmix64 finalizer. Decorrelates adjacent seeds.
-std::uint64_t splitmix64(std::uint64_t bits) {
-  bits += 0x9E3779B97F4A7C15u;
-  bits = (bits ^ (bits >> 30)) * 0xBF58476D1CE4E5B9u;
-  bits = (bits ^ (bits >> 27)) * 0x94D049BB133111EBu;
-  return bits ^ (bits >> 31);
-}
-
-} // namespace
 
 random_source::random_source(std::uint64_t seed, std::uint64_t stream)
     : engine_(splitmix64(splitmix64(seed) + stream)) {}

@@ -2,6 +2,7 @@
 
 #include "protocol/invariant.hpp"
 #include "protocol/raft/quorum.hpp"
+#include "protocol/splitmix64.hpp"
 
 #include <fmt/format.h>
 
@@ -11,22 +12,13 @@ namespace troupe::raft {
 
 namespace {
 
-/// splitmix64, which yields the same sequence on every platform.
-std::uint64_t next_random(std::uint64_t& state) {
-  state += 0x9E3779B97F4A7C15U;
-  auto bits = state;
-  bits = (bits ^ (bits >> 30)) * 0xBF58476D1CE4E5B9U;
-  bits = (bits ^ (bits >> 27)) * 0x94D049BB133111EBU;
-  return bits ^ (bits >> 31);
-}
-
 /// The largest term increase that one message may cause: seven weeks of one election per millisecond. Without
 /// a limit, one forged message could exhaust the terms and prevent all future elections.
 constexpr std::uint64_t max_term_jump = std::uint64_t{1} << 32;
 
 duration random_between(duration low, duration high, std::uint64_t& state) {
   const auto span = static_cast<std::uint64_t>((high - low).count()) + 1;
-  return low + duration(static_cast<duration::rep>(next_random(state) % span));
+  return low + duration(static_cast<duration::rep>(splitmix64_next(state) % span));
 }
 
 } // namespace

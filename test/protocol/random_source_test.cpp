@@ -1,4 +1,5 @@
 #include "protocol/random_source.hpp"
+#include "protocol/splitmix64.hpp"
 
 #include <array>
 #include <doctest/doctest.h>
@@ -6,6 +7,14 @@
 namespace troupe::test::random_source_test {
 
 using troupe::random_source;
+
+TEST_CASE("splitmix64 produces the sequence of the reference implementation") {
+  std::uint64_t state = 0;
+  CHECK(splitmix64_next(state) == 0xE220A8397B1DCDAFU);
+  CHECK(splitmix64_next(state) == 0x6E789E6AA1B965F4U);
+  CHECK(splitmix64_next(state) == 0x06C45D188009454FU);
+  CHECK(splitmix64(1'234'567) == 6'457'827'717'110'365'317U);
+}
 
 TEST_CASE("random_source produces the same sequence on every platform") {
   // Golden values. If they change, recorded seeds no longer reproduce their runs.

@@ -2,6 +2,8 @@
 // The memory that the simulator shares with all processes of one replica. Only the holder of the turn, which
 // is the simulator or one thread of the replica, may change it.
 
+#include "protocol/splitmix64.hpp"
+
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -37,15 +39,10 @@ enum class program_kind {
   static_helper, ///< it cannot load the library either, and may only read files and print
 };
 
-/// SplitMix64, whose whole state is one word.
+/// A random generator that can live in shared memory.
 struct random_stream {
   std::uint64_t state;
-  std::uint64_t next() {
-    auto z = state += 0x9E3779B97F4A7C15;
-    z = (z ^ z >> 30) * 0xBF58476D1CE4E5B9;
-    z = (z ^ z >> 27) * 0x94D049BB133111EB;
-    return z ^ z >> 31;
-  }
+  std::uint64_t next() { return splitmix64_next(state); }
   std::int64_t below(std::int64_t bound) {
     return static_cast<std::int64_t>(next() % static_cast<std::uint64_t>(bound));
   }
