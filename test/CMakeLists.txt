@@ -30,6 +30,7 @@ troupe_test(test_units UNIT
 troupe_test_sources(test_units random OPTIMIZE protocol/raft/random_cluster_test.cpp protocol/typed_changes_test.cpp)
 troupe_test_sources(test_units protocol
   protocol/*.cpp protocol/raft/*.cpp actors/state/*.cpp actors/json/*.cpp testkit/course/*.cpp testkit/diagnosis/*.cpp)
+troupe_test_sources(test_units system actors/system/*.cpp)
 troupe_test_sources(test_units actors PRECOMPILE caf actors/disk/*.cpp actors/node/*.cpp
   actors/raft_helpers/*.cpp actors/runtime/*.cpp actors/*.cpp
   testkit/cluster/misuse_test.cpp testkit/cluster/replica_test.cpp)

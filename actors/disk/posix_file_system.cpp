@@ -75,27 +75,23 @@ bool write_all(int descriptor, std::uint64_t offset, std::string_view bytes) {
 
 class posix_file final : public file {
  public:
-  posix_file(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
-  posix_file(const posix_file&) = delete;
-  posix_file& operator=(const posix_file&) = delete;
+  posix_file(std::string path, file_descriptor descriptor)
+      : path_(std::move(path)), descriptor_(std::move(descriptor)) {}
 
   /// The last close of a removed file frees its blocks, which takes too long for an event loop.
   ~posix_file() override {
     constexpr off_t large_file_bytes = 32 << 20;
     struct stat info {};
     try {
-      if (::fstat(descriptor_, &info) == 0 && info.st_nlink == 0 && info.st_size > large_file_bytes) {
-        std::thread(::close, descriptor_).detach();
-        return;
-      }
+      if (::fstat(descriptor_.get(), &info) == 0 && info.st_nlink == 0 && info.st_size > large_file_bytes)
+        std::thread(&file_descriptor::close, std::move(descriptor_)).detach();
     } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): no thread is available
     }
-    ::close(descriptor_);
   }
 
   std::size_t size() const {
     struct stat info {};
-    if (retry_on_eintr([&] { return ::fstat(descriptor_, &info); }) != 0)
+    if (retry_on_eintr([&] { return ::fstat(descriptor_.get(), &info); }) != 0)
       throw_errno(path_);
     return static_cast<std::size_t>(info.st_size);
   }
@@ -103,7 +99,7 @@ class posix_file final : public file {
     std::string contents(bytes, '\0');
     for (std::size_t total = 0; total < contents.size();) {
       const auto count = retry_on_eintr([&] {
-        return ::pread(descriptor_, contents.data() + total, bytes - total,
+        return ::pread(descriptor_.get(), contents.data() + total, bytes - total,
                        static_cast<off_t>(offset + total));
       });
       if (count < 0)
@@ -115,28 +111,28 @@ class posix_file final : public file {
     return contents;
   }
   void write(std::uint64_t offset, std::string_view bytes) override {
-    if (!write_all(descriptor_, offset, bytes))
+    if (!write_all(descriptor_.get(), offset, bytes))
       throw_errno(path_);
   }
   void sync() override {
     sync_data();
-    if (!would_close(descriptor_)) // the file stays open for its readers
+    if (!would_close(descriptor_.get())) // the file stays open for its readers
       throw_sync_error(path_);
   }
   /// The kernel drops only clean pages.
   void sync_and_drop_cache() {
     sync_data();
-    ::posix_fadvise(descriptor_, 0, 0, POSIX_FADV_DONTNEED);
+    ::posix_fadvise(descriptor_.get(), 0, 0, POSIX_FADV_DONTNEED);
   }
 
  private:
   void sync_data() const {
-    if (retry_on_eintr([&] { return ::fdatasync(descriptor_); }) != 0)
+    if (retry_on_eintr([&] { return ::fdatasync(descriptor_.get()); }) != 0)
       throw_sync_error(path_);
   }
 
   std::string path_;
-  int descriptor_;
+  file_descriptor descriptor_;
 };
 
 } // namespace
@@ -146,28 +142,18 @@ posix_file_system::posix_file_system(std::string directory, access mode) : direc
     directory_.pop_back();
   if (mode == access::exclusive)
     make_directory();
-  directory_descriptor_ = open_private(AT_FDCWD, directory_.c_str(), O_RDONLY | O_DIRECTORY);
-  if (directory_descriptor_ < 0)
+  directory_descriptor_ = file_descriptor(open_private(AT_FDCWD, directory_.c_str(), O_RDONLY | O_DIRECTORY));
+  if (!directory_descriptor_.is_open())
     throw_open_error(directory_);
-  try {
-    if (mode == access::exclusive && posix_file_system::list().empty())
-      sync_parent();
-    mode == access::exclusive ? lock() : probe_lock();
-  } catch (...) {
-    ::close(directory_descriptor_);
-    throw;
-  }
+  if (mode == access::exclusive && posix_file_system::list().empty())
+    sync_parent();
+  mode == access::exclusive ? lock() : probe_lock();
 }
 
 posix_file_system::~posix_file_system() {
-  for (const auto& [name, opened] : open_files_)
-    ::close(opened.descriptor);
-  if (lock_ >= 0) {
-    ::flock(lock_, LOCK_UN); // a child process that has not called `exec` yet would keep the lock
-    ::close(lock_);
-  }
-  if (directory_descriptor_ >= 0)
-    ::close(directory_descriptor_);
+  open_files_.clear(); // before another process can get the lock
+  if (lock_.is_open())
+    ::flock(lock_.get(), LOCK_UN); // a child process that has not called `exec` yet would keep the lock
 }
 
 void posix_file_system::make_directory() {
@@ -179,24 +165,20 @@ void posix_file_system::make_directory() {
 /// directory needs this too: its creator may have been killed before the sync.
 void posix_file_system::sync_parent() {
   const auto parent = std::filesystem::path(directory_) / "..";
-  const int descriptor = open_private(AT_FDCWD, parent.c_str(), O_RDONLY | O_DIRECTORY);
-  if (descriptor < 0 && errno == EACCES)
+  const file_descriptor opened(open_private(AT_FDCWD, parent.c_str(), O_RDONLY | O_DIRECTORY));
+  if (!opened.is_open() && errno == EACCES)
     return; // another user created the directory
   // The parent of a mount point may be on a read-only image, which has no fsync.
-  const bool synced =
-      descriptor >= 0 && (retry_on_eintr([&] { return ::fsync(descriptor); }) == 0 || is_unsupported(errno));
-  const int error = errno;
-  if (descriptor >= 0)
-    ::close(descriptor);
-  if (!synced)
-    throw disk_error(fmt::format("{}: {}", parent.string(), std::strerror(error)));
+  if (!opened.is_open() ||
+      (retry_on_eintr([&] { return ::fsync(opened.get()); }) != 0 && !is_unsupported(errno)))
+    throw_sync_error(parent.native());
 }
 
 void posix_file_system::lock() {
   lock_ = open_entry(lock_name, O_RDWR | O_CREAT);
   // Retry, because probe_lock() in another process holds the lock briefly.
   for (int tries = 0; tries < 20; ++tries) {
-    if (::flock(lock_, LOCK_EX | LOCK_NB) == 0)
+    if (::flock(lock_.get(), LOCK_EX | LOCK_NB) == 0)
       return;
     if (errno != EWOULDBLOCK)
       break;
@@ -205,24 +187,21 @@ void posix_file_system::lock() {
   const auto error = errno == EWOULDBLOCK
                          ? "another process uses this directory; each replica needs a directory of its own"
                          : std::strerror(errno);
-  ::close(lock_);
   throw disk_error(fmt::format("{}: {}", directory_, error));
 }
 
 void posix_file_system::probe_lock() {
-  const int descriptor = open_private(directory_descriptor_, lock_name, O_RDONLY);
-  if (descriptor < 0 && is_shortage(errno))
+  const file_descriptor probe(open_private(directory_descriptor_.get(), lock_name, O_RDONLY));
+  if (probe.is_open())
+    locked_by_other_process_ = ::flock(probe.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  else if (is_shortage(errno))
     throw_open_error(posix_file_system::path_of(lock_name));
-  if (descriptor < 0)
-    return;
-  locked_by_other_process_ = ::flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-  ::close(descriptor);
 }
 
-int posix_file_system::open_entry(const std::string& name, int flags, bool may_wait) {
+file_descriptor posix_file_system::open_entry(const std::string& name, int flags, bool may_wait) {
   for (;;) {
-    const int descriptor = open_private(directory_descriptor_, name.c_str(), flags, may_wait);
-    if (descriptor >= 0 || (errno == EWOULDBLOCK && !may_wait))
+    file_descriptor descriptor(open_private(directory_descriptor_.get(), name.c_str(), flags, may_wait));
+    if (descriptor.is_open() || (errno == EWOULDBLOCK && !may_wait))
       return descriptor;
     try {
       throw_open_error(name == "." ? directory_ : posix_file_system::path_of(name));
@@ -231,23 +210,22 @@ int posix_file_system::open_entry(const std::string& name, int flags, bool may_w
         throw;
       shortage_policy_->report(shortage.what());
       if (!may_wait)
-        return -1;
+        return {};
       if (!shortage_policy_->wait())
         throw;
     }
   }
 }
 
-int posix_file_system::open_file_descriptor(const std::string& name, int flags, bool may_wait) {
-  const int descriptor = open_entry(name, flags, may_wait); // a FIFO without a reader fails with ENXIO
-  if (descriptor < 0)
+file_descriptor posix_file_system::open_file_descriptor(const std::string& name, int flags, bool may_wait) {
+  auto descriptor = open_entry(name, flags, may_wait); // a FIFO without a reader fails with ENXIO
+  if (!descriptor.is_open())
     return descriptor;
   struct stat info {};
-  if (retry_on_eintr([&] { return ::fstat(descriptor, &info); }) != 0)
+  if (retry_on_eintr([&] { return ::fstat(descriptor.get(), &info); }) != 0)
     throw_io_error(name);
   if (S_ISREG(info.st_mode))
     return descriptor;
-  ::close(descriptor);
   throw disk_error(fmt::format("{}: not a regular file", path_of(name)));
 }
 
@@ -257,12 +235,11 @@ void posix_file_system::throw_io_error(const std::string& name) const {
 
 /// It does not use the directory's path, which a `chdir` can have made invalid.
 std::vector<std::string> posix_file_system::list() {
-  const int descriptor = open_entry(".", O_RDONLY | O_DIRECTORY);
-  const std::unique_ptr<DIR, int (*)(DIR*)> entries(::fdopendir(descriptor), ::closedir);
-  if (!entries) {
-    ::close(descriptor);
+  auto descriptor = open_entry(".", O_RDONLY | O_DIRECTORY);
+  const std::unique_ptr<DIR, int (*)(DIR*)> entries(::fdopendir(descriptor.get()), ::closedir);
+  if (!entries)
     throw_errno(directory_);
-  }
+  static_cast<void>(descriptor.release()); // `closedir` closes it
   std::vector<std::string> names;
   const auto read_rest = [&] {
     for (errno = 0; const auto* const entry = ::readdir(entries.get()); errno = 0)
@@ -287,8 +264,8 @@ std::unique_ptr<file> posix_file_system::open(const std::string& name) {
 }
 
 std::unique_ptr<file> posix_file_system::try_open(const std::string& name) {
-  const int descriptor = open_file_descriptor(name, O_RDONLY, false);
-  return descriptor < 0 ? nullptr : std::make_unique<posix_file>(path_of(name), descriptor);
+  auto descriptor = open_file_descriptor(name, O_RDONLY, false);
+  return descriptor.is_open() ? std::make_unique<posix_file>(path_of(name), std::move(descriptor)) : nullptr;
 }
 
 std::unique_ptr<file> posix_file_system::open_new(const std::string& name) {
@@ -296,7 +273,7 @@ std::unique_ptr<file> posix_file_system::open_new(const std::string& name) {
 }
 
 void posix_file_system::discard(const std::string& name) {
-  if (retry_on_eintr([&] { return ::unlinkat(directory_descriptor_, name.c_str(), 0); }) != 0 &&
+  if (retry_on_eintr([&] { return ::unlinkat(directory_descriptor_.get(), name.c_str(), 0); }) != 0 &&
       errno != ENOENT && !is_out_of_space(errno))
     throw_io_error(name);
 }
@@ -317,20 +294,17 @@ posix_file_system::open_file& posix_file_system::open_and_cache(const std::strin
   return open_files_.emplace(name, open_file{open_file_descriptor(name, flags)}).first->second;
 }
 
-void posix_file_system::close_file(const std::string& name) {
-  if (const auto cached = open_files_.extract(name))
-    ::close(cached.mapped().descriptor);
-}
+void posix_file_system::close_file(const std::string& name) { open_files_.erase(name); }
 
 void posix_file_system::finish_file(const std::string& name) {
-  if (const auto cached = open_files_.extract(name); cached && ::close(cached.mapped().descriptor) != 0)
+  if (const auto cached = open_files_.extract(name); cached && !cached.mapped().descriptor.close_checked())
     throw_sync_error(path_of(name));
 }
 
 /// A file that has failed is closed, so that its error does not hit a later attempt.
 void posix_file_system::check_open_files() {
   for (const auto& [name, opened] : open_files_)
-    if (!would_close(opened.descriptor)) {
+    if (!would_close(opened.descriptor.get())) {
       const auto message = fmt::format("{}: {}", path_of(name), std::strerror(errno));
       close_file(name);
       throw disk_error(message);
@@ -341,7 +315,7 @@ void posix_file_system::create(const std::string& name, std::size_t reserved_byt
   close_file(name);
   auto& created = open_and_cache(name, O_WRONLY | O_CREAT | O_TRUNC);
   created.reserved_bytes = reserved_bytes;
-  const int descriptor = created.descriptor;
+  const int descriptor = created.descriptor.get();
   const auto bytes = static_cast<off_t>(reserved_bytes);
   if (bytes == 0 || retry_on_eintr([&] { return ::fallocate(descriptor, 0, 0, bytes); }) == 0)
     return;
@@ -360,7 +334,7 @@ void posix_file_system::write(const std::string& name, std::size_t offset, std::
   static constexpr std::array<char, 16 << 10> zero_bytes{};
   constexpr std::string_view zeros(zero_bytes.data(), zero_bytes.size());
   auto& target = open_to_write(name);
-  if (!write_all(target.descriptor, offset, bytes))
+  if (!write_all(target.descriptor.get(), offset, bytes))
     throw_io_error(name);
   const auto end = offset + bytes.size();
   if (bytes.size() >= large_write_bytes) // includes the marker that follows a batch
@@ -369,7 +343,7 @@ void posix_file_system::write(const std::string& name, std::size_t offset, std::
     return;
   target.filled_bytes = std::min(end + fill_bytes, target.reserved_bytes);
   for (auto next = end; next < target.filled_bytes; next += zeros.size())
-    if (!write_all(target.descriptor, next, zeros.substr(0, target.filled_bytes - next))) {
+    if (!write_all(target.descriptor.get(), next, zeros.substr(0, target.filled_bytes - next))) {
       if (is_out_of_space(errno)) // the zeros are only an optimization
         return;
       throw_io_error(name);
@@ -378,21 +352,21 @@ void posix_file_system::write(const std::string& name, std::size_t offset, std::
 
 void posix_file_system::truncate(const std::string& name, std::size_t bytes) {
   auto& target = open_to_write(name);
-  if (retry_on_eintr([&] { return ::ftruncate(target.descriptor, static_cast<off_t>(bytes)); }) != 0)
+  if (retry_on_eintr([&] { return ::ftruncate(target.descriptor.get(), static_cast<off_t>(bytes)); }) != 0)
     throw_io_error(name);
   target.reserved_bytes = std::min(target.reserved_bytes, bytes);
 }
 
 void posix_file_system::sync(const std::string& name) {
-  const int descriptor = open_to_write(name).descriptor;
+  const int descriptor = open_to_write(name).descriptor.get();
   if (retry_on_eintr([&] { return ::fdatasync(descriptor); }) != 0)
     throw_sync_error(path_of(name));
-  if (lock_ < 0) // such a writer renames its file next, which fails if that is gone
+  if (!lock_.is_open()) // such a writer renames its file next, which fails if that is gone
     return;
   // Data synced to an unlinked file is still lost, and an unlinked lock file no longer excludes other
   // processes.
   check_not_unlinked(name, descriptor);
-  check_not_unlinked(lock_name, lock_);
+  check_not_unlinked(lock_name, lock_.get());
 }
 
 /// Requests only the link count. After a file's timestamps are read, Linux gives its next change a
@@ -410,7 +384,7 @@ void posix_file_system::rename(const std::string& from, const std::string& to) {
   close_file(to);
   check_open_files();
   if (retry_on_eintr([&] {
-        return ::renameat(directory_descriptor_, from.c_str(), directory_descriptor_, to.c_str());
+        return ::renameat(directory_descriptor_.get(), from.c_str(), directory_descriptor_.get(), to.c_str());
       }) != 0)
     throw_io_error(from);
   if (auto cached = open_files_.extract(from)) {
@@ -428,13 +402,13 @@ void posix_file_system::move_into(const std::string& subdirectory, const std::st
 void posix_file_system::remove(const std::string& name) {
   close_file(name);
   // A new snapshot repairs a directory from which the old one has been deleted.
-  if (retry_on_eintr([&] { return ::unlinkat(directory_descriptor_, name.c_str(), 0); }) != 0 &&
+  if (retry_on_eintr([&] { return ::unlinkat(directory_descriptor_.get(), name.c_str(), 0); }) != 0 &&
       errno != ENOENT)
     throw_io_error(name);
 }
 
 void posix_file_system::sync_directory() {
-  if (retry_on_eintr([&] { return ::fsync(directory_descriptor_); }) == 0)
+  if (retry_on_eintr([&] { return ::fsync(directory_descriptor_.get()); }) == 0)
     return;
   if (is_unsupported(errno))
     throw directory_sync_unsupported(
@@ -446,13 +420,13 @@ void posix_file_system::sync_directory() {
 
 void posix_file_system::flush_cache() {
   for (const auto& name : list()) // recovery cannot trust what it cannot read, such as another user's file
-    if (struct stat info{}; ::fstatat(directory_descriptor_, name.c_str(), &info, 0) == 0 &&
+    if (struct stat info{}; ::fstatat(directory_descriptor_.get(), name.c_str(), &info, 0) == 0 &&
                             S_ISREG(info.st_mode) &&
-                            ::faccessat(directory_descriptor_, name.c_str(), R_OK, AT_EACCESS) == 0)
+                            ::faccessat(directory_descriptor_.get(), name.c_str(), R_OK, AT_EACCESS) == 0)
       posix_file(path_of(name), open_entry(name, O_RDONLY)).sync_and_drop_cache();
   // A file system with a journal stops when it cannot write a directory. One without a journal goes on, and
   // writes the directory again only after its next change.
-  if (::mknodat(directory_descriptor_, scratch_name, S_IFREG | owner_only, 0) == 0 || errno == EEXIST)
+  if (::mknodat(directory_descriptor_.get(), scratch_name, S_IFREG | owner_only, 0) == 0 || errno == EEXIST)
     discard(scratch_name);
   sync_directory();
 }
@@ -465,7 +439,7 @@ std::uint64_t posix_file_system::random_key() {
 std::uint64_t posix_file_system::free_bytes() {
   struct statvfs info {};
   // Some network and FUSE file systems report no size at all.
-  if (::fstatvfs(directory_descriptor_, &info) != 0 || info.f_blocks == 0)
+  if (::fstatvfs(directory_descriptor_.get(), &info) != 0 || info.f_blocks == 0)
     return unlimited_bytes;
   return std::uint64_t{info.f_bavail} * info.f_frsize;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/disk/file_system.hpp"
+#include "actors/system/file_descriptor.hpp"
 
 #include <functional>
 #include <map>
@@ -70,7 +71,7 @@ class posix_file_system : public file_system {
 
  private:
   struct open_file {
-    int descriptor;
+    file_descriptor descriptor;
     std::size_t reserved_bytes = 0;
     std::size_t filled_bytes = 0; ///< space past this offset is preallocated but unwritten
   };
@@ -78,10 +79,10 @@ class posix_file_system : public file_system {
   void make_directory();
   void lock();
   void probe_lock();
-  /// Opens an entry of the directory. Returns -1 in a shortage that it may not wait out.
-  int open_entry(const std::string& name, int flags, bool may_wait = true);
+  /// Opens an entry of the directory. Returns no descriptor in a shortage that it may not wait out.
+  file_descriptor open_entry(const std::string& name, int flags, bool may_wait = true);
   /// The same, but rejects anything but a regular file, without blocking on a FIFO.
-  int open_file_descriptor(const std::string& name, int flags, bool may_wait = true);
+  file_descriptor open_file_descriptor(const std::string& name, int flags, bool may_wait = true);
   /// Returns the cached descriptor, or opens and caches one.
   open_file& open_to_write(const std::string& name);
   open_file& open_and_cache(const std::string& name, int flags);
@@ -92,8 +93,8 @@ class posix_file_system : public file_system {
   [[noreturn]] void throw_io_error(const std::string& name) const;
 
   std::string directory_;
-  int directory_descriptor_ = -1;
-  int lock_ = -1;
+  file_descriptor directory_descriptor_;
+  file_descriptor lock_;
   bool locked_by_other_process_ = false;
   std::map<std::string, open_file> open_files_;
   std::optional<shortage_policy> shortage_policy_;

@@ -1,5 +1,6 @@
 // troupe-check trace: checks a trace for Raft invariant violations and for linearizability.
 
+#include "actors/system/parallel.hpp"
 #include "app/check/command.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
@@ -10,7 +11,6 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
-#include "testkit/trace/parallel.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -130,7 +130,7 @@ bool report_violation(const trace::timeline& merged) {
 }
 
 exit_status check_actors(const trace::timeline& merged, bool is_corrupt, double limit_s) {
-  auto clients = trace::in_background([&] { return trace::history_of(merged); });
+  auto clients = in_background([&] { return trace::history_of(merged); });
   if (report_violation(merged))
     return check_failed;
   app::print("{} events: no Raft invariant violated{}\n", merged.records().size(),

@@ -1,11 +1,11 @@
 #include "app/sim/options.hpp"
 
 #include "actors/disk/input_file.hpp"
+#include "actors/system/parallel.hpp"
 #include "app/command_line.hpp"
 #include "app/output_file.hpp"
 #include "app/replication_option.hpp"
 #include "protocol/quote.hpp"
-#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/scenario.hpp"
 
@@ -72,7 +72,7 @@ std::string check_executable(const fs::path& path) {
 /// Each job has five processes and a recording, so a large machine does not get one per core.
 std::size_t usable_cores() {
   constexpr std::size_t max_default_jobs = 8;
-  return std::min(testkit::chaos::core_count(), max_default_jobs);
+  return std::min(core_count(), max_default_jobs);
 }
 
 std::vector<std::string> expand(const std::vector<std::string>& names) {

@@ -1,5 +1,6 @@
 // troupe-trace explain: prints the causes and effects of an event or a request.
 
+#include "actors/system/parallel.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/trace/command.hpp"
@@ -9,7 +10,6 @@
 #include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/explanation.hpp"
-#include "testkit/trace/parallel.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -171,7 +171,7 @@ std::vector<const trace_record*> related_records(const trace::timeline& timeline
   for (const auto& mid : mids)
     ids.push_back({mid, client});
   std::vector<char> mentions(records.size()); // a vector of bool would share its bytes between threads
-  trace::for_each_index(records.size(), batch, [&](std::size_t i) {
+  parallel_for_batches(records.size(), batch, [&](std::size_t i) {
     mentions[i] =
         std::ranges::any_of(ids, [&](const auto& id) { return mentions_request(records[i], id); }) ? 1 : 0;
   });
@@ -347,7 +347,7 @@ exit_status explain(const explain_options& options) {
   const auto& timeline = options.input.read();
   const auto* const event = options.client.empty() ? find_event(timeline, options.id) : nullptr;
   if (!options.is_event) {
-    auto finder = trace::in_background([&] { return trace::delay_finder(timeline); });
+    auto finder = in_background([&] { return trace::delay_finder(timeline); });
     const trace::request_list requests(timeline);
     const auto found = find_requests(requests, {options.id, options.client});
     if (event && !found.empty())

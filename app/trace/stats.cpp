@@ -1,6 +1,7 @@
 // troupe-trace stats: prints summary statistics of a run.
 
 #include "actors/json/writer.hpp"
+#include "actors/system/parallel.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "app/trace/command.hpp"
@@ -9,7 +10,6 @@
 #include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/delays.hpp"
 #include "testkit/check/trace/observed_run.hpp"
-#include "testkit/trace/parallel.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -167,7 +167,7 @@ std::string name_of(const trace::request& asked, const trace::request_list& requ
 
 latency_stats measure_latencies(const trace::timeline& timeline) {
   constexpr std::size_t batch = 500;
-  auto pending_finder = trace::in_background([&] { return trace::delay_finder(timeline); });
+  auto pending_finder = in_background([&] { return trace::delay_finder(timeline); });
   const trace::request_list requests(timeline);
   const auto finder = pending_finder.get();
   const auto& all = requests.all();
@@ -175,7 +175,7 @@ latency_stats measure_latencies(const trace::timeline& timeline) {
     return asked.has_latency() && !asked.is_internal;
   };
   std::vector<std::vector<std::pair<std::string_view, std::int64_t>>> spent(all.size()); // by stage
-  trace::for_each_index(all.size(), batch, [&](std::size_t i) {
+  parallel_for_batches(all.size(), batch, [&](std::size_t i) {
     if (is_counted(all[i]))
       for (const auto& part : finder.explain(all[i], 0)) {
         const auto found = std::ranges::find(spent[i], part.stage, [](const auto& sum) { return sum.first; });
@@ -260,7 +260,7 @@ void find_leaders(trace_stats& stats, const trace::timeline& timeline) {
 }
 
 trace_stats compute_stats(const trace::timeline& timeline) {
-  auto latency = trace::in_background([&] { return measure_latencies(timeline); });
+  auto latency = in_background([&] { return measure_latencies(timeline); });
   trace_stats stats;
   stats.start_time = timeline.start_time();
   count_messages(stats, timeline);

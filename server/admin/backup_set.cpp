@@ -2,6 +2,7 @@
 
 #include "actors/disk/durable_paths.hpp"
 #include "actors/disk/posix_file_system.hpp"
+#include "actors/system/parallel.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
 #include "server/admin/backup_download.hpp"
@@ -10,7 +11,6 @@
 #include <fmt/format.h>
 
 #include <filesystem>
-#include <future>
 #include <thread>
 
 namespace troupe::admin {
@@ -21,21 +21,6 @@ using download_list = std::vector<std::unique_ptr<backup_download>>;
 
 std::string shard_directory(const std::string& set, std::size_t number) {
   return std::filesystem::path(set) / shard_directory_name(number);
-}
-
-/// Returns the results of `task(0)` to `task(count - 1)`. Waits for all before it throws an exception of one.
-template <class Task>
-auto run_concurrently(std::size_t count, const Task& task) {
-  using result = decltype(task(count));
-  std::vector<std::future<result>> running;
-  running.reserve(count);
-  for (std::size_t n = 0; n < count; ++n)
-    running.push_back(std::async(std::launch::async, [&task, n] { return task(n); }));
-  std::vector<result> results;
-  results.reserve(count);
-  for (auto& next : running)
-    results.push_back(next.get());
-  return results;
 }
 
 /// Empty if the backups cover every slot once.

@@ -1,4 +1,5 @@
 #include "actors/json/writer.hpp"
+#include "actors/system/parallel.hpp"
 #include "app/print.hpp"
 #include "server/admin/import/progress.hpp"
 #include "server/admin/login_options.hpp"
@@ -11,7 +12,6 @@
 #include <fmt/format.h>
 
 #include <array>
-#include <future>
 #include <map>
 
 namespace troupe::admin {
@@ -195,14 +195,9 @@ shard_report examine_shard(const listed_shard& listed, const endpoint& login) {
 }
 
 std::vector<shard_report> examine_shards(const cluster_report& own, const endpoint& login) {
-  std::vector<std::future<shard_report>> others; // so that timeouts do not add up
-  for (const auto& listed : std::span(own.shards).subspan(1))
-    others.push_back(
-        std::async(std::launch::async, [&listed, &login] { return examine_shard(listed, login); }));
-  std::vector<shard_report> reports;
-  reports.push_back({own.shards.front(), own});
-  for (auto& other : others)
-    reports.push_back(other.get());
+  auto reports = run_concurrently(own.shards.size(), [&](std::size_t n) { // so that timeouts do not add up
+    return n == 0 ? shard_report{own.shards.front(), own} : examine_shard(own.shards[n], login);
+  });
   std::ranges::stable_sort(reports, {}, [](const shard_report& report) {
     return report.listed.slots.empty() ? cluster::slot_count : report.listed.slots.front().first;
   });

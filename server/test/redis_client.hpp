@@ -2,6 +2,7 @@
 // A blocking client for tests. Unlike `net::resp_client`, it sends any bytes and returns replies
 // unparsed.
 
+#include "actors/system/file_descriptor.hpp"
 #include "server/resp/wire/command_encoder.hpp"
 #include "server/store/reply.hpp"
 
@@ -28,16 +29,13 @@ class redis_client {
   explicit redis_client(const std::string& path) : socket_(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
     sockaddr_un address{AF_UNIX, {}};
     path.copy(address.sun_path, sizeof address.sun_path - 1);
-    REQUIRE(::connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
+    REQUIRE(::connect(socket_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
   }
-  ~redis_client() { ::close(socket_); }
-  redis_client(const redis_client&) = delete;
-  redis_client& operator=(const redis_client&) = delete;
 
   /// Returns false if the connection is closed.
   bool send(std::string_view bytes) {
     while (!bytes.empty()) {
-      const auto bytes_sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+      const auto bytes_sent = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
       if (bytes_sent <= 0)
         return false;
       bytes.remove_prefix(static_cast<std::size_t>(bytes_sent));
@@ -102,20 +100,20 @@ class redis_client {
     address.sin_family = AF_INET;
     address.sin_port = htons(port);
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    return ::connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
+    return ::connect(socket_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
   }
   bool read() {
-    pollfd readable{socket_, POLLIN, 0};
+    pollfd readable{socket_.get(), POLLIN, 0};
     REQUIRE(::poll(&readable, 1, server_timeout_ms) == 1);
     char buffer[16'384];
-    const auto bytes_read = ::recv(socket_, buffer, sizeof buffer, 0);
+    const auto bytes_read = ::recv(socket_.get(), buffer, sizeof buffer, 0);
     if (bytes_read <= 0)
       return false;
     input_.append(buffer, static_cast<std::size_t>(bytes_read));
     return true;
   }
 
-  int socket_;
+  file_descriptor socket_;
   std::string input_;
 };
 

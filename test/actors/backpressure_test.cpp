@@ -3,6 +3,7 @@
 #include "actors/disk/memory_storage.hpp"
 #include "actors/runtime/loop_scheduler.hpp"
 #include "actors/simulator/socket_reader.hpp"
+#include "actors/system/file_descriptor.hpp"
 
 #include "test/support/json_setup.hpp"
 #include "test/support/temp_directory.hpp"
@@ -29,31 +30,25 @@ namespace {
 class packet_simulator {
  public:
   packet_simulator() {
-    listener_ = ::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+    listener_ = file_descriptor(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     std::memcpy(address.sun_path, path_.data(), path_.size());
-    REQUIRE(::bind(listener_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
-    REQUIRE(::listen(listener_, 1) == 0);
+    REQUIRE(::bind(listener_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
+    REQUIRE(::listen(listener_.get(), 1) == 0);
     transport = actors::simulator_socket::unix_socket(io, path_, json::transport_kind::seqpacket);
-    socket_ = ::accept(listener_, nullptr, nullptr);
-    REQUIRE(socket_ >= 0);
+    socket_ = file_descriptor(::accept(listener_.get(), nullptr, nullptr));
+    REQUIRE(socket_.is_open());
   }
-  ~packet_simulator() {
-    ::close(socket_);
-    ::close(listener_);
-  }
-  packet_simulator(const packet_simulator&) = delete;
-  packet_simulator& operator=(const packet_simulator&) = delete;
 
   /// Returns false if the socket buffer is full.
   bool send(const std::string& message) {
-    return ::send(socket_, message.data(), message.size(), MSG_DONTWAIT) >= 0;
+    return ::send(socket_.get(), message.data(), message.size(), MSG_DONTWAIT) >= 0;
   }
   /// Returns an empty string if no message is available.
   std::string receive() {
     std::string bytes(1 << 16, '\0');
-    const auto n = ::recv(socket_, bytes.data(), bytes.size(), MSG_DONTWAIT);
+    const auto n = ::recv(socket_.get(), bytes.data(), bytes.size(), MSG_DONTWAIT);
     bytes.resize(n < 0 ? 0 : static_cast<std::size_t>(n));
     return bytes;
   }
@@ -64,8 +59,8 @@ class packet_simulator {
  private:
   temp_directory directory_;
   std::string path_ = directory_ / "0000";
-  int listener_ = -1;
-  int socket_ = -1;
+  file_descriptor listener_;
+  file_descriptor socket_;
 };
 
 } // namespace

@@ -1,6 +1,7 @@
 // The simulator transport over real sockets. The tests wait with poll() and do not depend on timing.
 
 #include "actors/simulator/simulator_socket.hpp"
+#include "actors/system/file_descriptor.hpp"
 #include "test/support/temp_directory.hpp"
 
 #include <doctest/doctest.h>
@@ -25,23 +26,6 @@ namespace asio = boost::asio;
 
 namespace {
 
-/// Owns a file descriptor.
-class descriptor {
- public:
-  explicit descriptor(int value) : value_(value) { REQUIRE(value >= 0); }
-  ~descriptor() { close(); }
-  descriptor(const descriptor&) = delete;
-  descriptor& operator=(const descriptor&) = delete;
-  int get() const { return value_; }
-  void close() {
-    if (value_ >= 0)
-      ::close(std::exchange(value_, -1));
-  }
-
- private:
-  int value_;
-};
-
 bool is_ready(int descriptor, short events, int wait_ms) {
   pollfd poller{descriptor, events, 0};
   return ::poll(&poller, 1, wait_ms) == 1;
@@ -61,7 +45,7 @@ std::vector<std::string> received(simulator_socket& transport, bool* open = null
 
 /// A fake simulator that uses UDP.
 struct udp_peer {
-  descriptor socket{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
+  file_descriptor socket{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
   std::uint16_t port = 0;
 
   udp_peer() {
@@ -104,7 +88,7 @@ struct udp_peer {
 struct unix_listener {
   temp_directory directory;
   std::string path = directory / "0000";
-  descriptor socket;
+  file_descriptor socket;
 
   explicit unix_listener(int type) : socket(::socket(AF_UNIX, type | SOCK_CLOEXEC, 0)) {
     sockaddr_un address{};
@@ -113,7 +97,11 @@ struct unix_listener {
     REQUIRE(::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
     REQUIRE(::listen(socket.get(), 8) == 0);
   }
-  int accept() const { return ::accept4(socket.get(), nullptr, nullptr, SOCK_CLOEXEC); }
+  file_descriptor accept() const {
+    file_descriptor accepted(::accept4(socket.get(), nullptr, nullptr, SOCK_CLOEXEC));
+    REQUIRE(accepted.is_open());
+    return accepted;
+  }
 };
 
 struct connection {
@@ -124,7 +112,7 @@ struct connection {
   asio::io_context io;
   unix_listener listener;
   std::unique_ptr<simulator_socket> transport;
-  descriptor peer;
+  file_descriptor peer;
 
   void send(std::string_view bytes) const {
     REQUIRE(::send(peer.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL) ==
@@ -483,7 +471,7 @@ TEST_CASE("socket: no file descriptor leaks on success or failure") {
     CHECK_THROWS_AS(simulator_socket::unix_socket(io, listener.path, transport_kind::seqpacket),
                     std::system_error);
     CHECK_THROWS_AS(simulator_socket::unix_socket(io, "/nowhere/0000"), std::system_error);
-    descriptor accepted(listener.accept());
+    listener.accept();
   }
   CHECK(open_descriptors() == before);
 }

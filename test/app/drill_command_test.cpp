@@ -1,7 +1,7 @@
 // End-to-end tests of `troupe-sim drill`.
 
+#include "actors/system/file_descriptor.hpp"
 #include "actors/trace/decisions.hpp"
-#include "app/sim/system/file_descriptor.hpp"
 #include "test/app/sim_support.hpp"
 
 #include <algorithm>
@@ -144,7 +144,7 @@ TEST_CASE("troupe-sim play: an export names the line that fails, and spares its 
 
 TEST_CASE("troupe-sim drill: at a prompt, a mistake changes nothing, and the saved drill passes") {
   const temp_directory dir;
-  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  const file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
   REQUIRE(::unlockpt(terminal.get()) == 0);
   process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = ::ptsname(terminal.get())});
   drill.await_output("drill> ");
@@ -174,7 +174,7 @@ TEST_CASE("troupe-sim drill: at a prompt, a mistake changes nothing, and the sav
 #ifdef TROUPE_HAS_LIBEDIT
 TEST_CASE("troupe-sim drill: at a prompt, Left moves by characters, Ctrl-C drops a line, and Ctrl-D ends") {
   const temp_directory dir;
-  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  const file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
   REQUIRE(::unlockpt(terminal.get()) == 0);
   process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = ::ptsname(terminal.get())});
   drill.await_output("drill> ");

@@ -60,7 +60,7 @@ struct fixture {
 
   /// Whether no process that has run `daemonize` is alive.
   bool is_unlocked() const {
-    const sim::file_descriptor directory(open(dir.path().c_str(), O_RDONLY | O_CLOEXEC));
+    const file_descriptor directory(open(dir.path().c_str(), O_RDONLY | O_CLOEXEC));
     return flock(directory.get(), LOCK_EX | LOCK_NB) == 0;
   }
 };

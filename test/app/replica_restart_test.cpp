@@ -12,12 +12,12 @@ struct reopened_simulator : fake_simulator {
   explicit reopened_simulator(const std::vector<std::string>& earlier_arguments) {
     arguments = earlier_arguments;
     datagrams_ = true;
-    connection_ = ::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    connection_ = file_descriptor(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(arguments[0])));
-    is_bound = ::bind(connection_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
+    is_bound = ::bind(connection_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
   }
   bool is_bound = false;
 };

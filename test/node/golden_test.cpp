@@ -1,5 +1,6 @@
 // Opens the directories and backups that earlier versions of the node have written.
 
+#include "actors/system/file_descriptor.hpp"
 #include "test/node/node_fixture.hpp"
 #include "test/node/tally.hpp"
 #include "test/support/golden.hpp"
@@ -20,13 +21,10 @@ std::string report_of(const loaded_state& loaded) { return loaded.state->read({"
 /// A directory keeps its address, so only one process at a time can start the samples.
 class address_lock {
  public:
-  address_lock() { REQUIRE(::flock(descriptor_, LOCK_EX) == 0); }
-  ~address_lock() { ::close(descriptor_); }
-  address_lock(const address_lock&) = delete;
-  address_lock& operator=(const address_lock&) = delete;
+  address_lock() { REQUIRE(::flock(descriptor_.get(), LOCK_EX) == 0); }
 
  private:
-  int descriptor_ = ::open(TROUPE_TEST_DIR "/golden", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  file_descriptor descriptor_{::open(TROUPE_TEST_DIR "/golden", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
 };
 
 struct golden_cluster : node_fixture {

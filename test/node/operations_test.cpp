@@ -1,12 +1,12 @@
 // The calls with which a program operates real nodes, where they involve threads, files or TLS.
 
+#include "actors/system/file_descriptor.hpp"
 #include "test/node/node_fixture.hpp"
 #include "test/node/tally.hpp"
 
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include <array>
 #include <fstream>
 #include <latch>
 #include <thread>
@@ -177,13 +177,10 @@ TEST_CASE_FIXTURE(operated, "node: a backup that fails leaves no file, and repla
 TEST_CASE_FIXTURE(operated, "node: a backup loads from a pipe, unless it is cut or something else") {
   back_up_and_stop();
   const auto load_piped = [&](const std::string& bytes) {
-    std::array<int, 2> ends{};
-    REQUIRE(::pipe(ends.data()) == 0);
-    const std::unique_ptr<int, void (*)(const int*)> reader(ends.data(),
-                                                            [](const int* end) { ::close(*end); });
-    REQUIRE(::write(ends[1], bytes.data(), bytes.size()) == std::ssize(bytes));
-    ::close(ends[1]);
-    return load_backup(fmt::format("/dev/fd/{}", *reader), "test", make_state);
+    auto ends = make_pipe();
+    REQUIRE(::write(ends.write.get(), bytes.data(), bytes.size()) == std::ssize(bytes));
+    ends.write.close();
+    return load_backup(fmt::format("/dev/fd/{}", ends.read.get()), "test", make_state);
   };
   const auto bytes = contents_of(directory / "backup");
   CHECK(checksum(*load_piped(bytes).state) == checksum(*load().state));

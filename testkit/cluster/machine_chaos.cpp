@@ -1,9 +1,10 @@
 #include "testkit/cluster/machine_chaos.hpp"
 
+#include "actors/system/parallel.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/typed/print.hpp"
-#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/node_chaos.hpp"
+#include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
 
 #include <fmt/format.h>
@@ -234,11 +235,11 @@ std::optional<chaos_failure> run_chaos(const chaos_options& options) {
     return failed_trial{std::move(chosen), std::move(result), std::move(path)};
   };
   std::optional<failed_trial> failed;
-  chaos::run_in_order(is_replay ? 1 : options.runs, options.jobs == 0 ? chaos::core_count() : options.jobs,
-                      run_seed, [&](std::optional<failed_trial> next) {
-                        failed = std::move(next);
-                        return !failed;
-                      });
+  run_in_order(is_replay ? 1 : options.runs, options.jobs == 0 ? core_count() : options.jobs, run_seed,
+               [&](std::optional<failed_trial> next) {
+                 failed = std::move(next);
+                 return !failed;
+               });
   if (!failed)
     return std::nullopt;
   return is_replay ? make_failure(failed->run, failed->result, failed->trace_path) : shrink_failure(*failed);

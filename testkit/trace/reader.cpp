@@ -2,8 +2,8 @@
 
 #include "testkit/trace/reader.hpp"
 
+#include "actors/system/parallel.hpp"
 #include "testkit/trace/line_parser.hpp"
-#include "testkit/trace/parallel.hpp"
 
 #include <deque>
 #include <fmt/format.h>

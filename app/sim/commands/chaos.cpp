@@ -1,10 +1,10 @@
 #include "app/sim/commands/chaos.hpp"
 
+#include "actors/system/parallel.hpp"
 #include "app/command_line.hpp"
 #include "app/replication_argument.hpp"
 #include "app/sim/commands/runner.hpp"
 #include "app/sim/options.hpp"
-#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/node_chaos.hpp"
 
 #include <fmt/format.h>
@@ -134,7 +134,7 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
   command.callback([&command, parsed, runner, &status] {
     const auto& given = parsed->scenario;
     if (command.count("--jobs") == 0 && !parsed->shared.verbose) // whose events would have to wait in memory
-      parsed->shared.jobs = testkit::chaos::core_count();
+      parsed->shared.jobs = core_count();
     status = given.replica_argument.empty() ? run_in_process(command,
                                                              {parsed->shared, given.durable, given.history,
                                                               given.replication, parsed->runs_nodes},

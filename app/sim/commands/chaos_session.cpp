@@ -1,6 +1,7 @@
 #include "app/sim/commands/chaos_session.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "actors/system/parallel.hpp"
 #include "actors/trace/numbered_lines.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
@@ -8,10 +9,8 @@
 #include "app/sim/reports/chaos_report.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/terminal.hpp"
-#include "app/sim/system/parallel.hpp"
 #include "app/sim/system/stop_signal.hpp"
 #include "app/version.hpp"
-#include "testkit/cluster/chaos/in_order.hpp"
 #include "testkit/cluster/chaos/shrink.hpp"
 
 #include <algorithm>
@@ -75,7 +74,7 @@ class chaos_session {
   int run() {
     const stop_signal stop(stop_signal::on_second_signal::exit_immediately);
     const auto start_time = std::chrono::steady_clock::now();
-    testkit::chaos::run_in_order(
+    run_in_order(
         options_.runs, options_.jobs, [this](std::size_t index) { return run_seed(first_seed_ + index); },
         [&](const finished_run& run) {
           add(run);

@@ -1,6 +1,7 @@
 #include "app/sim/commands/runner.hpp"
 
 #include "actors/runtime/loop_scheduler.hpp"
+#include "actors/system/parallel.hpp"
 #include "actors/trace/numbered_lines.hpp"
 #include "app/print.hpp"
 #include "app/sim/commands/process_session.hpp"
@@ -11,7 +12,6 @@
 #include "app/sim/reports/run_printers.hpp"
 #include "app/sim/reports/summary.hpp"
 #include "app/sim/runs/actor_run.hpp"
-#include "app/sim/system/parallel.hpp"
 #include "app/sim/system/stop_signal.hpp"
 
 #include <algorithm>

@@ -1,10 +1,11 @@
 #include "app/sim/diagnosis/diagnoser.hpp"
 
+#include "actors/system/parallel.hpp"
 #include "app/sim/processes/process_cluster.hpp"
 #include "app/sim/reports/output_files.hpp"
 #include "app/sim/reports/terminal.hpp"
 #include "app/sim/runs/process_reruns.hpp"
-#include "app/sim/system/parallel.hpp"
+#include "app/sim/system/stop_signal.hpp"
 #include "protocol/quote.hpp"
 
 #include <fmt/format.h>

@@ -169,7 +169,7 @@ void local_server::serve(const handler& handle) {
     const auto child = connection.get() < 0 ? -1 : ::fork();
     children += child > 0 ? 1 : 0;
     if (child == 0) {
-      ::close(listener_.get());
+      listener_.close();
       browser_socket = connection.get();
       answer(handle, is_loopback_);
     }

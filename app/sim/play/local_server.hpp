@@ -1,7 +1,7 @@
 #pragma once
 // An HTTP server for one person's browser.
 
-#include "app/sim/system/file_descriptor.hpp"
+#include "actors/system/file_descriptor.hpp"
 
 #include <cstdint>
 #include <functional>

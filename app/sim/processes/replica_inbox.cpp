@@ -13,7 +13,7 @@ replica_inbox::replica_inbox(process_transport transport) : transport_(transport
     auto ends = make_pipe();
     input_ = std::move(ends.read);
     output_ = std::move(ends.write);
-    output_.set_nonblocking();
+    set_nonblocking(output_);
     return;
   }
   // Binding to an empty name makes the kernel choose an unused abstract one.

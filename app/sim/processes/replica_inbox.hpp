@@ -2,9 +2,9 @@
 // The way from the simulator to a replica on virtual time. Messages wait here until their arrival, and enter
 // the replica's socket only between its turns.
 
+#include "actors/system/file_descriptor.hpp"
 #include "app/sim/processes/preload/shared_state.hpp"
 #include "app/sim/processes/process_cluster.hpp"
-#include "app/sim/system/file_descriptor.hpp"
 
 #include <deque>
 #include <string>

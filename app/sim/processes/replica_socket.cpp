@@ -1,6 +1,6 @@
 #include "app/sim/processes/replica_socket.hpp"
 
-#include "app/sim/system/file_descriptor.hpp"
+#include "actors/system/file_descriptor.hpp"
 #include "app/sim/system/udp_socket.hpp"
 
 #include <algorithm>
@@ -173,8 +173,8 @@ class stream_socket : public unix_socket {
 class standard_pipes : public replica_socket {
  public:
   standard_pipes() {
-    input_.write.set_nonblocking();
-    output_.read.set_nonblocking();
+    set_nonblocking(input_.write);
+    set_nonblocking(output_.read);
   }
   std::vector<std::string> arguments() const override { return {}; }
   int child_input() const override { return input_.read.get(); }

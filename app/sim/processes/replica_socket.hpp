@@ -3,7 +3,7 @@
 // simulator for each transport.
 
 #include "actors/json/transport.hpp"
-#include "app/sim/system/file_descriptor.hpp"
+#include "actors/system/file_descriptor.hpp"
 #include "protocol/types.hpp"
 #include "testkit/course/scenario.hpp"
 

@@ -2,7 +2,7 @@
 
 #include "app/sim/processes/clusters.hpp"
 #include "app/sim/processes/program_check.hpp"
-#include "app/sim/system/parallel.hpp"
+#include "app/sim/system/stop_signal.hpp"
 
 #include <csignal>
 #include <cstddef>

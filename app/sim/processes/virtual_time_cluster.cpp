@@ -4,8 +4,8 @@
 #include "app/sim/processes/clusters.hpp"
 #include "app/sim/processes/replica_socket.hpp"
 #include "app/sim/processes/virtual_process.hpp"
-#include "app/sim/system/parallel.hpp"
 #include "app/sim/system/scratch_directory.hpp"
+#include "app/sim/system/stop_signal.hpp"
 
 #include <algorithm>
 #include <poll.h>

@@ -1,8 +1,9 @@
 #include "app/sim/runs/process_reruns.hpp"
 
+#include "actors/system/parallel.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/processes/process_cluster.hpp"
-#include "app/sim/system/parallel.hpp"
+#include "app/sim/system/stop_signal.hpp"
 
 #include <mutex>
 

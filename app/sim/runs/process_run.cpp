@@ -2,8 +2,8 @@
 
 #include "app/sim/processes/process_cluster.hpp"
 #include "app/sim/runs/cluster_starter.hpp"
-#include "app/sim/system/parallel.hpp"
 #include "app/sim/system/scratch_directory.hpp"
+#include "app/sim/system/stop_signal.hpp"
 #include "testkit/course/chaos_scenario.hpp"
 #include "testkit/course/cost_model.hpp"
 #include "testkit/course/history_hash.hpp"

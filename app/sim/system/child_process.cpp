@@ -100,7 +100,7 @@ child_process::child_process(const std::vector<std::string>& arguments, const wa
   output_[1].pipe = std::move(err.read);
   for (const auto& stream : output_)
     if (stream.pipe.is_open())
-      stream.pipe.set_nonblocking();
+      set_nonblocking(stream.pipe);
 }
 
 child_process::child_process(child_process&& other) noexcept

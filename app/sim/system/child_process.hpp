@@ -1,7 +1,7 @@
 #pragma once
 // A replica process in its own process group, with stdout and stderr captured by pipes.
 
-#include "app/sim/system/file_descriptor.hpp"
+#include "actors/system/file_descriptor.hpp"
 #include "app/sim/system/watchdog.hpp"
 
 #include <array>

@@ -1,6 +1,8 @@
 #pragma once
 
-#include "app/sim/system/file_descriptor.hpp"
+#include "actors/system/file_descriptor.hpp"
+
+#include <poll.h>
 
 namespace troupe::sim {
 
@@ -19,5 +21,11 @@ class stop_signal {
  private:
   pipe_ends pipe_;
 };
+
+/// Polls the descriptor of a stop_signal without blocking.
+inline bool stop_requested(int descriptor) {
+  pollfd file{descriptor, POLLIN, 0};
+  return ::poll(&file, 1, 0) > 0;
+}
 
 } // namespace troupe::sim

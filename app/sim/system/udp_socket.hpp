@@ -1,6 +1,6 @@
 #pragma once
 
-#include "app/sim/system/file_descriptor.hpp"
+#include "actors/system/file_descriptor.hpp"
 
 #include <cstdint>
 #include <optional>

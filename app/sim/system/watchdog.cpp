@@ -85,13 +85,6 @@ void detach(int keep_fd) {
 
 } // namespace
 
-pipe_ends make_pipe() {
-  std::array<int, 2> fds{};
-  if (pipe2(fds.data(), O_CLOEXEC) != 0)
-    throw std::system_error(errno, std::generic_category(), "pipe");
-  return {file_descriptor(fds[0]), file_descriptor(fds[1])};
-}
-
 watchdog::watchdog() {
   auto ends = make_pipe();
   pid_ = fork();

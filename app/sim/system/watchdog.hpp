@@ -3,7 +3,7 @@
 // exits, even by SIGKILL. On EOF, it kills all registered process groups, and deletes the registered
 // directories.
 
-#include "app/sim/system/file_descriptor.hpp"
+#include "actors/system/file_descriptor.hpp"
 
 #include <string>
 #include <sys/types.h>

@@ -1,8 +1,8 @@
 #include "app/web/report/contents.hpp"
 
 #include "actors/json/writer.hpp"
+#include "actors/system/parallel.hpp"
 #include "app/web/report/pack.hpp"
-#include "testkit/trace/parallel.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -135,8 +135,8 @@ std::string format_tags(const std::vector<chunk>& chunks) {
 
 contents format_contents(const trace::timeline& timeline) {
   std::vector<chunk> chunks((timeline.records().size() + records_per_chunk - 1) / records_per_chunk);
-  trace::for_each_index(chunks.size(), 1,
-                        [&](std::size_t number) { chunks[number] = format_chunk(timeline, number); });
+  parallel_for_batches(chunks.size(), 1,
+                       [&](std::size_t number) { chunks[number] = format_chunk(timeline, number); });
   contents result;
   std::string filters;
   for (auto& next : chunks) {

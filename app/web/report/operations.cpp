@@ -1,8 +1,8 @@
 // Writes the clients' requests as the tables from which the viewer draws its operations.
 
+#include "actors/system/parallel.hpp"
 #include "app/web/report/tables.hpp"
 #include "testkit/check/trace/delays.hpp"
-#include "testkit/trace/parallel.hpp"
 
 #include <algorithm>
 #include <fmt/ranges.h>
@@ -65,7 +65,7 @@ std::vector<trace::delay> find_longest_delays(const trace::timeline& timeline,
   constexpr std::size_t batch = 500;
   const trace::delay_finder finder(timeline);
   std::vector<trace::delay> longest(requests.size());
-  trace::for_each_index(requests.size(), batch, [&](std::size_t i) {
+  parallel_for_batches(requests.size(), batch, [&](std::size_t i) {
     if (requests[i].has_latency())
       if (auto delays = finder.explain(requests[i], 1); !delays.empty())
         longest[i] = std::move(delays.front());

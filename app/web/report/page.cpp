@@ -1,6 +1,7 @@
 #include "app/web/report/page.hpp"
 
 #include "actors/json/writer.hpp"
+#include "actors/system/parallel.hpp"
 #include "app/web/report/contents.hpp"
 #include "app/web/report/tables.hpp"
 #include "protocol/invariant.hpp"
@@ -10,7 +11,6 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
-#include "testkit/trace/parallel.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -208,9 +208,9 @@ void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nano
   const auto page = viewer();
   const auto placeholder = page.find(trace_placeholder);
   require(placeholder != page.npos, "the HTML template has no trace placeholder");
-  auto pending_contents = trace::in_background([&] { return format_contents(timeline); });
+  auto pending_contents = in_background([&] { return format_contents(timeline); });
   const trace::request_list requests(timeline);
-  auto pending_data = trace::in_background([&] { return fill_tables(timeline, requests); });
+  auto pending_data = in_background([&] { return fill_tables(timeline, requests); });
   auto outcome = check_run(timeline, requests, limit);
   if (outcome.state == "ok" && !notes.doubt.empty()) {
     outcome.state = "unknown";

@@ -19,13 +19,13 @@ constexpr std::size_t file_chunk_bytes = 256 << 10;
 
 spool_file::spool_file()
     : name_(app::temp_directory_path() / "troupe-import-XXXXXX"), descriptor_(::mkstemp(name_.data())) {
-  if (descriptor_ < 0)
+  if (!descriptor_.is_open())
     fail();
   ::unlink(name_.c_str());
 }
 
 spool_file::spool_file(int descriptor, std::string name) : name_(std::move(name)), descriptor_(descriptor) {
-  if (descriptor_ < 0)
+  if (!descriptor_.is_open())
     fail();
 }
 
@@ -36,7 +36,7 @@ spool_file spool_file::open(const std::string& path) {
     return file;
   spool_file copy;
   std::string buffer(file_chunk_bytes, '\0');
-  while (const auto bytes = ::read(file.descriptor_, buffer.data(), buffer.size())) {
+  while (const auto bytes = ::read(file.descriptor_.get(), buffer.data(), buffer.size())) {
     if (bytes < 0)
       file.fail();
     copy.append({buffer.data(), static_cast<std::size_t>(bytes)});
@@ -46,21 +46,13 @@ spool_file spool_file::open(const std::string& path) {
   return copy;
 }
 
-spool_file::spool_file(spool_file&& other) noexcept
-    : name_(std::move(other.name_)), descriptor_(std::exchange(other.descriptor_, -1)) {}
-
-spool_file::~spool_file() {
-  if (descriptor_ >= 0)
-    ::close(descriptor_);
-}
-
 void spool_file::fail() const { throw std::system_error(errno, std::generic_category(), name_); }
 
 void spool_file::append(std::string_view bytes) { overwrite(size(), bytes); }
 
 void spool_file::overwrite(std::uint64_t offset, std::string_view bytes) {
   while (!bytes.empty()) {
-    const auto written = ::pwrite(descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    const auto written = ::pwrite(descriptor_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
     if (written < 0)
       fail();
     bytes.remove_prefix(static_cast<std::size_t>(written));
@@ -70,14 +62,14 @@ void spool_file::overwrite(std::uint64_t offset, std::string_view bytes) {
 
 std::uint64_t spool_file::size() const {
   struct stat status {};
-  if (::fstat(descriptor_, &status) != 0)
+  if (::fstat(descriptor_.get(), &status) != 0)
     fail();
   return static_cast<std::uint64_t>(status.st_size);
 }
 
 std::string spool_file::read(std::uint64_t offset) const {
   std::string chunk(std::min<std::uint64_t>(file_chunk_bytes, std::max(size(), offset) - offset), '\0');
-  const auto bytes = ::pread(descriptor_, chunk.data(), chunk.size(), static_cast<off_t>(offset));
+  const auto bytes = ::pread(descriptor_.get(), chunk.data(), chunk.size(), static_cast<off_t>(offset));
   if (bytes < 0)
     fail();
   chunk.resize(static_cast<std::size_t>(bytes));
@@ -93,7 +85,7 @@ bool spool_file::may_be_rdb() const {
 }
 
 void spool_file::discard_before(std::uint64_t offset) {
-  ::fallocate(descriptor_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(offset));
+  ::fallocate(descriptor_.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(offset));
 }
 
 } // namespace troupe::admin

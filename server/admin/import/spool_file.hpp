@@ -1,6 +1,8 @@
 #pragma once
 // Keeps snapshots and the replication stream on disk instead of in memory.
 
+#include "actors/system/file_descriptor.hpp"
+
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -14,8 +16,6 @@ class spool_file {
   spool_file();
   /// Opens an existing file for reading. Copies a pipe to a temporary file, because it is read repeatedly.
   static spool_file open(const std::string& path);
-  spool_file(spool_file&& other) noexcept;
-  ~spool_file();
 
   void append(std::string_view bytes);
   void overwrite(std::uint64_t offset, std::string_view bytes);
@@ -33,7 +33,7 @@ class spool_file {
   [[noreturn]] void fail() const;
 
   std::string name_;
-  int descriptor_;
+  file_descriptor descriptor_;
 };
 
 } // namespace troupe::admin

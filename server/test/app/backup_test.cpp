@@ -230,11 +230,11 @@ TEST_CASE("backup: an interrupted or corrupted transfer is never taken for a bac
   auto backup = std::async(std::launch::async, [&] {
     return run("backup", fmt::format("127.0.0.1:{}", fake.port()), home / "backup");
   });
-  const int connection = fake.accept();
+  auto connection = fake.accept();
   for (const auto& reply : {std::string("+PONG\r\n"), stream}) {
     char request[256];
-    CHECK(::recv(connection, request, sizeof request, 0) > 0);
-    CHECK(::send(connection, reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply));
+    CHECK(::recv(connection.get(), request, sizeof request, 0) > 0);
+    CHECK(::send(connection.get(), reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply));
   }
   if (!is_corrupted) { // what a kill would leave behind
     await([&] { return std::filesystem::exists(home / "backup.unfinished-copy/identity"); });
@@ -245,7 +245,7 @@ TEST_CASE("backup: an interrupted or corrupted transfer is never taken for a bac
     check_failure(run_server_command("--port 0 --data " + home / "killed"), 2, "incomplete backup");
     std::filesystem::remove_all(home / "killed");
   }
-  ::close(connection);
+  connection.close();
   check_failure(backup.get(), 2, is_corrupted ? "corrupted in transit" : "connection closed");
   CHECK(std::filesystem::is_empty(home.path()));
 }

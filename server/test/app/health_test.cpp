@@ -186,10 +186,9 @@ TEST_CASE("health: status survives a malformed reply, and its JSON stays valid")
   auto status = std::async(std::launch::async, [&] {
     return run_admin_command(fmt::format("status --json 127.0.0.1:{}", fake.port()));
   });
-  const int connection = fake.accept();
-  CHECK(::send(connection, reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply));
+  const auto connection = fake.accept();
+  CHECK(::send(connection.get(), reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply));
   const auto result = status.get();
-  ::close(connection);
   CHECK(result.status == 2);
   CHECK_MESSAGE(result.contains(expected), result.output);
 }

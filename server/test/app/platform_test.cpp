@@ -83,13 +83,12 @@ TEST_CASE("platform: while a node waits for its cluster, SIGHUP is ignored and S
       {TROUPE_SERVER, "--port", "0", "--data", home / "data", "--initial-cluster",
        fmt::format("a=127.0.0.1:{},b=127.0.0.1:1", unresponsive_member.port())},
       guard);
-  const int connection = unresponsive_member.accept();
+  const auto connection = unresponsive_member.accept();
   server.signal(SIGHUP);
   server.signal(SIGTERM);
   while (!server.exit_description())
     ::usleep(1'000);
   CHECK(*server.exit_description() == "exited with status 0");
-  ::close(connection);
 }
 
 TEST_CASE("platform: a server keeps running when standard error is unwritable") {

@@ -1,6 +1,7 @@
 #pragma once
 // Runs troupe-server as a process.
 
+#include "actors/system/file_descriptor.hpp"
 #include "app/sim/system/child_process.hpp"
 #include "server/test/redis_client.hpp"
 #include "test/support/process.hpp"
@@ -34,20 +35,17 @@ class reserved_port {
  public:
   reserved_port() {
     const int is_shared = 1;
-    ::setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &is_shared, sizeof is_shared);
+    ::setsockopt(socket_.get(), SOL_SOCKET, SO_REUSEADDR, &is_shared, sizeof is_shared);
     address_.sin_family = AF_INET;
     socklen_t size = sizeof address_;
-    REQUIRE(::bind(socket_, reinterpret_cast<sockaddr*>(&address_), size) == 0);
-    REQUIRE(::getsockname(socket_, reinterpret_cast<sockaddr*>(&address_), &size) == 0);
+    REQUIRE(::bind(socket_.get(), reinterpret_cast<sockaddr*>(&address_), size) == 0);
+    REQUIRE(::getsockname(socket_.get(), reinterpret_cast<sockaddr*>(&address_), &size) == 0);
   }
-  ~reserved_port() { ::close(socket_); }
-  reserved_port(const reserved_port&) = delete;
-  reserved_port& operator=(const reserved_port&) = delete;
 
   std::string text() const { return std::to_string(ntohs(address_.sin_port)); }
 
  private:
-  int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  file_descriptor socket_{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   sockaddr_in address_{};
 };
 

@@ -1,6 +1,7 @@
 #pragma once
 // Helpers for tests that run troupe-server and troupe-admin, or fake a server.
 
+#include "actors/system/file_descriptor.hpp"
 #include "server/test/app/server_process.hpp"
 
 #include <fmt/format.h>
@@ -54,24 +55,21 @@ class tcp_listener {
     address_.sin_family = AF_INET;
     address_.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socklen_t size = sizeof address_;
-    REQUIRE(::bind(socket_, reinterpret_cast<sockaddr*>(&address_), size) == 0);
-    REQUIRE(::getsockname(socket_, reinterpret_cast<sockaddr*>(&address_), &size) == 0);
-    REQUIRE(::listen(socket_, 1) == 0);
+    REQUIRE(::bind(socket_.get(), reinterpret_cast<sockaddr*>(&address_), size) == 0);
+    REQUIRE(::getsockname(socket_.get(), reinterpret_cast<sockaddr*>(&address_), &size) == 0);
+    REQUIRE(::listen(socket_.get(), 1) == 0);
   }
-  ~tcp_listener() { ::close(socket_); }
-  tcp_listener(const tcp_listener&) = delete;
-  tcp_listener& operator=(const tcp_listener&) = delete;
 
   std::uint16_t port() const { return ntohs(address_.sin_port); }
-  /// Waits for a connection. The caller closes the descriptor.
-  int accept() const {
-    pollfd readable{socket_, POLLIN, 0};
+  /// Waits for a connection.
+  file_descriptor accept() const {
+    pollfd readable{socket_.get(), POLLIN, 0};
     REQUIRE(::poll(&readable, 1, server_timeout_ms) == 1);
-    return ::accept4(socket_, nullptr, nullptr, SOCK_CLOEXEC);
+    return file_descriptor(::accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC));
   }
 
  private:
-  int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  file_descriptor socket_{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
   sockaddr_in address_{};
 };
 

@@ -2,6 +2,8 @@
 // What the benchmark's programs share. They use the system calls directly, so that they take as little
 // processor time as possible from the servers beside them.
 
+#include "actors/system/file_descriptor.hpp"
+
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -15,7 +17,6 @@
 #include <string>
 #include <string_view>
 #include <system_error>
-#include <utility>
 
 namespace troupe::bench {
 
@@ -41,30 +42,24 @@ Result checked(Result result, const char* call) {
 class loopback_socket {
  public:
   loopback_socket() : loopback_socket(checked(::socket(AF_INET, SOCK_STREAM, 0), "socket")) {}
-  loopback_socket(loopback_socket&& other) noexcept : descriptor_(std::exchange(other.descriptor_, -1)) {}
-  loopback_socket& operator=(loopback_socket&&) = delete;
-  ~loopback_socket() {
-    if (descriptor_ >= 0)
-      ::close(descriptor_);
-  }
 
-  int descriptor() const { return descriptor_; }
+  int descriptor() const { return descriptor_.get(); }
 
   /// Returns false, and sets errno, if the connection cannot be made.
   bool connect(std::uint16_t port) const {
     const auto address = address_of(port);
-    return ::connect(descriptor_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
+    return ::connect(descriptor_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   }
 
   void listen(std::uint16_t port) const {
     const auto address = address_of(port);
     enable(SOL_SOCKET, SO_REUSEADDR);
-    checked(::bind(descriptor_, reinterpret_cast<const sockaddr*>(&address), sizeof address), "bind");
-    checked(::listen(descriptor_, SOMAXCONN), "listen");
+    checked(::bind(descriptor_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address), "bind");
+    checked(::listen(descriptor_.get(), SOMAXCONN), "listen");
   }
 
   loopback_socket accept() const {
-    return loopback_socket(checked(::accept(descriptor_, nullptr, nullptr), "accept"));
+    return loopback_socket(checked(::accept(descriptor_.get(), nullptr, nullptr), "accept"));
   }
 
  private:
@@ -80,10 +75,10 @@ class loopback_socket {
 
   void enable(int level, int option) const {
     const int on = 1;
-    ::setsockopt(descriptor_, level, option, &on, sizeof on);
+    ::setsockopt(descriptor_.get(), level, option, &on, sizeof on);
   }
 
-  int descriptor_;
+  file_descriptor descriptor_;
 };
 
 } // namespace troupe::bench

@@ -1,3 +1,4 @@
+#include "actors/system/file_descriptor.hpp"
 #include "server/net/http_server.hpp"
 #include "server/store/acl/password.hpp"
 #include "test/support/skip.hpp"
@@ -47,13 +48,10 @@ class http_client {
     address.sin_family = AF_INET;
     address.sin_port = htons(port);
     address.sin_addr = to;
-    REQUIRE(::connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
+    REQUIRE(::connect(socket_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
   }
-  ~http_client() { ::close(socket_); }
-  http_client(const http_client&) = delete;
-  http_client& operator=(const http_client&) = delete;
 
-  void send(const std::string& bytes) { ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL); }
+  void send(const std::string& bytes) { ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL); }
   /// Reads until `delimiter` has occurred `times` times, or until EOF.
   std::string read(const std::string& delimiter = "\x01", int times = 1) {
     std::string received;
@@ -65,16 +63,16 @@ class http_client {
       return found == times;
     };
     for (ssize_t n = 1; n > 0 && !is_complete();) {
-      pollfd poller{socket_, POLLIN, 0};
+      pollfd poller{socket_.get(), POLLIN, 0};
       REQUIRE(::poll(&poller, 1, timeout_ms) == 1);
-      n = ::recv(socket_, chunk, sizeof chunk, 0);
+      n = ::recv(socket_.get(), chunk, sizeof chunk, 0);
       received.append(chunk, static_cast<std::size_t>(std::max<ssize_t>(n, 0)));
     }
     return received;
   }
 
  private:
-  int socket_;
+  file_descriptor socket_;
 };
 
 std::string request(const std::string& path, const std::string& host = "localhost",
