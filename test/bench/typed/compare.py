@@ -57,9 +57,9 @@ def main() -> None:
     print(f"{'':34} {'strings':>12} {'typed':>12} {'ratio':>6}  rounds")
     for size, count in ((16, 60_000), (16_384, 8_000)) if "writes" in parts else ():
         compare(f"64 x {size} bytes, per s", options.rounds, lambda program: run(build, program, "writes", size, count))
-    for shape in ("keys", "samples") if "snapshots" in parts else ():
+    for shape in ("keys", "samples", "cells") if "snapshots" in parts else ():
         for megabytes, repeats in ((1, 20), (100, 2)):
-            compare(f"{megabytes} MB of {shape}", options.rounds if megabytes == 1 else 1,
+            compare(f"{megabytes} MB of {shape}", options.rounds,
                     lambda program: run(build, program, shape, megabytes, repeats))
     if "compile" in parts:
         compare("CPU seconds", options.rounds, lambda program: compile_time(build, program))

@@ -54,15 +54,23 @@ void measure_writes(const store_program& program, std::size_t bytes, std::size_t
   std::filesystem::remove_all(directory);
 }
 
-void measure_snapshots(const store_program& program, bool has_keys, std::size_t megabytes,
+command nth_write(const store_program& program, std::string_view shape, std::uint64_t n) {
+  if (shape == "keys")
+    return program.put("key" + std::to_string(n), std::string(10 + n % 50, 'v'));
+  if (shape == "cells")
+    return program.paint(static_cast<std::uint32_t>(n / 1'000), static_cast<std::uint32_t>(n % 1'000),
+                         n * 0x9E3779B97F4A7C15);
+  return program.record(static_cast<std::uint32_t>(n % 500),
+                        static_cast<std::int64_t>(n * n % 90'001) - 45'000);
+}
+
+void measure_snapshots(const store_program& program, std::string_view shape, std::size_t megabytes,
                        std::size_t rounds) {
   const auto machine = program.make_state();
   const request_id id;
-  const auto count = (megabytes << 20) / (has_keys ? 50 : 12);
+  const auto count = (megabytes << 20) / (shape == "keys" ? 50 : 12);
   for (std::uint64_t i = 0; i < count; ++i)
-    machine->apply(has_keys ? program.put("key" + std::to_string(i), std::string(10 + i % 50, 'v'))
-                            : program.record(static_cast<std::uint32_t>(i % 500),
-                                             static_cast<std::int64_t>(i * i % 90'001) - 45'000),
+    machine->apply(nth_write(program, shape, i),
                    {{i + 1}, {1}, {1'800'000'000'000 + static_cast<std::int64_t>(i)}, id, 1});
   double save = 1e9, load = 1e9;
   std::string snapshot;
@@ -86,7 +94,7 @@ int run(int argc, char** argv, const store_program& program) try {
   if (mode == "writes")
     measure_writes(program, std::stoul(argv[2]), std::stoul(argv[3]));
   else
-    measure_snapshots(program, mode == "keys", std::stoul(argv[2]), std::stoul(argv[3]));
+    measure_snapshots(program, mode, std::stoul(argv[2]), std::stoul(argv[3]));
   return 0;
 } catch (const std::exception& error) {
   std::fprintf(stderr, "%s: %s\n", argv[0], error.what());

@@ -14,6 +14,10 @@ struct sample {
   std::uint32_t sensor;
   std::int64_t value, time;
 };
+struct cell {
+  std::uint32_t row, column;
+  auto operator<=>(const cell&) const = default;
+};
 
 template <class Number>
 bool parse(std::string_view text, Number& number) {
@@ -47,6 +51,12 @@ class store : public troupe::small_state_machine<store> {
       samples_.push_back(next);
       return "";
     }
+    cell where{};
+    if (std::uint64_t color = 0; cmd[0] == "paint" && cmd.size() == 4 && parse(cmd[1], where.row) &&
+                                 parse(cmd[2], where.column) && parse(cmd[3], color)) {
+      colors_[where] = color;
+      return "";
+    }
     return "unknown command";
   }
 
@@ -65,6 +75,12 @@ class store : public troupe::small_state_machine<store> {
                            static_cast<std::uint64_t>(item.value < 0 ? -2 * item.value - 1 : 2 * item.value));
       troupe::write_number(out, static_cast<std::uint64_t>(item.time));
     }
+    troupe::write_number(out, colors_.size());
+    for (const auto& [where, color] : colors_) {
+      troupe::write_number(out, where.row);
+      troupe::write_number(out, where.column);
+      troupe::write_number(out, color);
+    }
   }
   void load(troupe::snapshot_parser& in) {
     revision_ = in.number();
@@ -79,11 +95,17 @@ class store : public troupe::small_state_machine<store> {
       samples_.push_back(
           {sensor, folded % 2 == 0 ? folded / 2 : -(folded + 1) / 2, static_cast<std::int64_t>(in.number())});
     }
+    for (auto count = in.number(); count > 0 && !in.stopped(); --count) {
+      const auto row = static_cast<std::uint32_t>(in.number(UINT32_MAX));
+      const auto column = static_cast<std::uint32_t>(in.number(UINT32_MAX));
+      colors_.emplace_hint(colors_.end(), cell{row, column}, in.number());
+    }
   }
 
  private:
   std::map<std::string, entry, std::less<>> entries_;
   std::vector<sample> samples_;
+  std::map<cell, std::uint64_t> colors_;
   std::uint64_t revision_ = 0;
 };
 
@@ -112,5 +134,8 @@ int main(int argc, char** argv) {
        },
        [](std::uint32_t sensor, std::int64_t value) {
          return troupe::command{"record", std::to_string(sensor), std::to_string(value)};
+       },
+       [](std::uint32_t row, std::uint32_t column, std::uint64_t color) {
+         return troupe::command{"paint", std::to_string(row), std::to_string(column), std::to_string(color)};
        }});
 }

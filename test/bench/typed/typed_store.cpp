@@ -30,6 +30,16 @@ struct record {
   std::int64_t value;
   TROUPE_FIELDS("record", sensor, value);
 };
+struct cell {
+  std::uint32_t row, column;
+  TROUPE_FIELDS("cell", row, column);
+  auto operator<=>(const cell&) const = default;
+};
+struct paint {
+  cell where;
+  std::uint64_t color;
+  TROUPE_FIELDS("paint", where, color);
+};
 struct entry {
   std::string value;
   std::uint64_t revision;
@@ -42,11 +52,12 @@ struct sample {
 };
 
 struct store {
-  using commands = troupe::commands<put, replace, erase, get, record>;
+  using commands = troupe::commands<put, replace, erase, get, record, paint>;
   std::map<std::string, entry> entries;
   std::vector<sample> samples;
+  std::map<cell, std::uint64_t> colors;
   std::uint64_t revision = 0;
-  TROUPE_FIELDS("store", entries, samples, revision);
+  TROUPE_FIELDS("store", entries, samples, colors, revision);
 
   std::uint64_t apply(put cmd) {
     entries.insert_or_assign(std::move(cmd.key), entry{std::move(cmd.value), ++revision});
@@ -63,6 +74,7 @@ struct store {
   void apply(const record& cmd, const troupe::apply_context& context) {
     samples.push_back({cmd.sensor, cmd.value, context.time.ms});
   }
+  void apply(const paint& cmd) { colors[cmd.where] = cmd.color; }
   std::optional<entry> read(const get& cmd) const {
     const auto found = entries.find(cmd.key);
     return found == entries.end() ? std::nullopt : std::optional(found->second);
@@ -89,5 +101,8 @@ int main(int argc, char** argv) {
                              },
                              [](std::uint32_t sensor, std::int64_t value) {
                                return troupe::encode_command<store>(record{sensor, value});
+                             },
+                             [](std::uint32_t row, std::uint32_t column, std::uint64_t color) {
+                               return troupe::encode_command<store>(paint{{row, column}, color});
                              }});
 }
