@@ -5,6 +5,7 @@
 #include "troupe/protocol/typed/catalog.hpp"
 #include "troupe/protocol/typed/kinds.hpp"
 
+#include <algorithm>
 #include <iterator>
 #include <memory>
 
@@ -14,6 +15,13 @@ namespace troupe::typed {
 inline void visit_part(part_visitor& visitor, std::size_t part, const void* first, std::size_t count = 1) {
   visitor.visit(part, const_cast<void*>(first), count);
 }
+
+/// The item of a set or a map, with a key that can be changed.
+template <class T>
+struct loose_item : std::type_identity<typename T::key_type> {};
+template <class T>
+requires requires { typename T::mapped_type; }
+struct loose_item<T> : std::type_identity<std::pair<typename T::key_type, typename T::mapped_type>> {};
 
 /// The functions of `type`, for each kind that has them.
 template <class T, kind Kind = kind_of<T>::what>
@@ -52,8 +60,8 @@ struct access {
       items.resize(count);
       fill(items, visitor);
       return true;
-    } else if constexpr (has_unique_keys<T> && std::random_access_iterator<typename T::iterator>) {
-      fill_flat(items, count, visitor);
+    } else if constexpr (sorts_before_inserting()) {
+      fill_sorted(items, count, visitor);
       return items.size() == count;
     } else {
       for (std::size_t inserted = 0; inserted < count; ++inserted) {
@@ -72,9 +80,19 @@ struct access {
   }
 
  private:
-  /// The keys may come in any order, and a flat container would move its items for each.
-  static void fill_flat(T& items, std::size_t count, part_visitor& visitor) {
-    const auto all = std::make_unique<typename T::value_type[]>(count);
+  /// Keys that are structs are stored in another order than the container's. Inserting them in that order
+  /// would search a tree for each, or move the items of a flat container.
+  static consteval bool sorts_before_inserting() {
+    if constexpr (!has_unique_keys<T>)
+      return false;
+    else
+      return std::random_access_iterator<typename T::iterator> ||
+             (kind_of<typename T::key_type>::what == kind::record &&
+              std::movable<typename loose_item<T>::type>);
+  }
+  static void fill_sorted(T& items, std::size_t count, part_visitor& visitor) {
+    using item = loose_item<T>::type;
+    const auto all = std::make_unique<item[]>(count);
     for (std::size_t i = 0; i < count; ++i)
       if constexpr (is_map) {
         visitor.visit(0, std::addressof(all[i].first), 1);
@@ -82,7 +100,18 @@ struct access {
       } else {
         visitor.visit(0, std::addressof(all[i]), 1);
       }
-    items.insert(std::move_iterator(all.get()), std::move_iterator(all.get() + count));
+    if constexpr (std::random_access_iterator<typename T::iterator>) { // a flat container sorts by itself
+      items.insert(std::move_iterator(all.get()), std::move_iterator(all.get() + count));
+    } else {
+      std::stable_sort(all.get(), all.get() + count, [less = items.key_comp()](const item& a, const item& b) {
+        if constexpr (is_map)
+          return less(a.first, b.first);
+        else
+          return less(a, b);
+      });
+      for (std::size_t i = 0; i < count; ++i)
+        items.emplace_hint(items.end(), std::move(all[i]));
+    }
   }
   static void fill(T& items, part_visitor& visitor) {
     if constexpr (std::is_reference_v<typename T::reference>) {

@@ -25,6 +25,19 @@ std::uint64_t bits_of(const void* value, std::size_t bytes) {
   return bits;
 }
 
+/// An item of a set or a map, which is ordered by its bytes. It has a copy of the first eight, so that most
+/// comparisons are of two numbers.
+struct encoded_item {
+  explicit encoded_item(std::string_view all)
+      : head(std::byteswap(bits_of(all.data(), std::min(all.size(), sizeof head)))), bytes(all) {}
+  bool operator<(const encoded_item& other) const {
+    return head != other.head ? head < other.head : bytes < other.bytes;
+  }
+
+  std::uint64_t head;
+  std::string_view bytes;
+};
+
 class encoder {
  public:
   encoder(std::size_t layout, byte_writer& out, std::size_t depth = 0)
@@ -190,12 +203,14 @@ class encoder {
     of.source->for_each(value, visitor);
     visitor.starts.push_back(unsorted.written());
     const auto bytes = std::move(unsorted).finish();
-    std::vector<std::string_view> items(visitor.starts.size() - 1);
-    for (std::size_t i = 0; i < items.size(); ++i)
-      items[i] = {bytes.data() + visitor.starts[i], bytes.data() + visitor.starts[i + 1]};
-    std::ranges::sort(items);
-    for (const auto item : items)
-      out_->raw(item);
+    std::vector<encoded_item> items;
+    items.reserve(visitor.starts.size() - 1);
+    for (std::size_t i = 0; i + 1 < visitor.starts.size(); ++i)
+      items.emplace_back(
+          std::string_view(bytes.data() + visitor.starts[i], bytes.data() + visitor.starts[i + 1]));
+    std::ranges::stable_sort(items, std::less()); // merges the long runs that the container's order leaves
+    for (const auto& item : items)
+      out_->raw(item.bytes);
   }
 
   void write_enumerator(const arranged_type& of, const char* value) {

@@ -132,6 +132,31 @@ TEST_CASE("typed values: structs, choices and containers come back, and are show
   check_value(tree{{{}, {{{}}}}}, "{children: [{children: []}, {children: [{children: []}]}]}");
 }
 
+struct path_and_line {
+  std::string path;
+  std::uint32_t row = 0;
+  TROUPE_FIELDS("path_and_line", path, row);
+  auto operator<=>(const path_and_line&) const = default;
+};
+
+TEST_CASE("typed values: many keys that are structs are stored in the order of their bytes, and come back") {
+  std::map<path_and_line, int, std::greater<>> lines, loaded;
+  for (std::uint32_t i = 0; i < 100; ++i) // some differ in the first eight bytes, and some only after them
+    lines[{std::string(i % 10, '\xe9'), i * i * 997 % 70'000}] = static_cast<int>(i);
+  using item = std::pair<path_and_line, int>;
+  std::set<std::string> items;
+  for (const item each : lines)
+    items.insert(encoded(each).substr(with_data<item>("").size()));
+  std::string data(1, static_cast<char>(lines.size()));
+  for (const auto& bytes : items)
+    data += bytes;
+  CHECK(encoded(lines) == with_data<decltype(lines)>(data));
+  codec_of<decltype(lines)>().decode(encoded(lines), &loaded);
+  CHECK((loaded == lines));
+  CHECK(error_of<std::set<point>>(with_data<std::set<point>>("\x03\x02\x02\x04\x04\x02\x02")) ==
+        "a key occurs twice");
+}
+
 TEST_CASE("typed values: all NaNs have one encoding, and the two zeros have two") {
   CHECK(encoded(-std::nan("7")) == encoded(std::nan("")));
   CHECK(encoded(-0.0) != encoded(0.0));
