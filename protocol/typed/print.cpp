@@ -129,8 +129,10 @@ class printer {
     } else if (of.what == kind::boolean) {
       add_word(in_.number(1) == 1 ? "true" : "false");
     } else if (of.what == kind::duration) {
+      const auto start = out_.line.size();
       print(*of.parts[0].of);
       add(unit_of(of));
+      add_value(std::string_view(out_.line).substr(start));
     } else if (of.what == kind::enumeration) {
       const auto index = in_.number(of.parts.size());
       add_word(index < of.parts.size() ? printable(of.parts[index].name)

@@ -222,6 +222,7 @@ TEST_CASE("typed values: a line is cut at its limit, and other bytes are not tak
   CHECK(typed::print(typed::refusal) == "(refused)");
   CHECK(typed::print_with_values(encoded(named_point{{1, 2}, "p"})).value().values ==
         std::vector<std::string>{"p", "2", "1"});
+  CHECK(typed::print_with_values(encoded(10s)).value().values == std::vector<std::string>{"10", "10s"});
   CHECK(to_string(command{"move", encoded(point{1, 2})}) == "move{x: 2, y: 1}");
 }
 
