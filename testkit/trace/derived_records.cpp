@@ -137,13 +137,16 @@ class delivery_matcher {
               sent_message{&record, item["message"]["type"].text});
   }
 
-  /// Of identical messages, the latest one counts as arrived.
+  /// Of identical messages, the latest one counts as arrived. If the clocks could not be aligned well, it may
+  /// seem to have been sent after its arrival.
   void match(const trace_record& record) {
     const auto content = parse(record.content);
     const auto text = content["message"].print();
     auto& state = links_[{content["from"].text, record.replica.str()}];
     auto sent = state.unmatched.upper_bound({text, record.begin});
-    if (sent == state.unmatched.begin() || (--sent)->first.first != text)
+    if (sent != state.unmatched.begin() && std::prev(sent)->first.first == text)
+      --sent;
+    if (sent == state.unmatched.end() || sent->first.first != text)
       return;
     state.arrivals.emplace(sent->first.second, record.begin);
     state.unmatched.erase(sent);

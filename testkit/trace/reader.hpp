@@ -143,8 +143,8 @@ std::vector<std::string> replica_trace_paths(const std::string& prefix);
 /// each peer message that is known not to have arrived. The times and ids of the files must be comparable.
 std::vector<trace_record> derive_records(const std::vector<recording>& files);
 
-/// Converts all timestamps to the first file's clock, assuming that the minimum delay between two nodes is
-/// symmetric. Without messages in both directions, it relies on the dates.
+/// Converts all timestamps to one clock, which is the first file's unless that has stepped. The messages
+/// between the machines give the offsets and rates. Without messages in both directions, the dates must do.
 void align_clocks(std::vector<recording>& files);
 
 /// Lists the cluster members that have no file, such as `0000, 0002`. Empty if all have one.
