@@ -354,6 +354,24 @@ TEST_CASE("the format is detected from the first line unless specified") {
   CHECK(parse_error("{}", format::edn) == "1: :type is missing");
 }
 
+TEST_CASE("a native history may be one JSON array, whose operations keep their lines") {
+  const std::string put = R"({"op":"put","key":"k\",[{","value":"\\","call":1,"done":2,"end":"ok"})";
+  const std::string get = "{\n  \"op\": \"get\", \"key\": \"k\",\n  \"call\": 3, \"end\": \"unknown\"\n}";
+  const auto lines_of = [](const std::string& text) {
+    std::vector<std::size_t> lines;
+    for (const auto& op : read(text))
+      lines.push_back(op.line);
+    return lines;
+  };
+  CHECK(lines_of('[' + put + ',' + put + ']') == std::vector<std::size_t>{1, 1});
+  CHECK(lines_of("\n[\r\n" + get + ",\n" + put + "\n]\n") == std::vector<std::size_t>{3, 7});
+  CHECK(read('[' + put + ']').at(0).key == R"(k",[{)");
+  CHECK(parse_error('[' + put + ",\n{}]") == "2: op is missing");
+  CHECK(parse_error('[' + put + ",\n\n7]") == "3: is not an object");
+  CHECK(parse_error('[' + put + ",\n  ?]").starts_with("2: at byte 3: "));
+  CHECK(parse_error("[]", format::troupe) == "1: no operations in the history");
+}
+
 TEST_CASE("empty and unrecognized input is rejected") {
   CHECK(parse_error("") == "1: empty history");
   CHECK(parse_error(" \n\t\n") == "1: empty history");

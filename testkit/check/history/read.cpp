@@ -65,7 +65,8 @@ std::optional<format> detect_format(std::string_view text) {
   start.expect('{');
   if (start.at(':'))
     return format::edn;
-  return line.starts_with('{') && start.at('"') ? std::optional(format::troupe) : std::nullopt;
+  return (line.starts_with('{') || line.starts_with('[')) && start.at('"') ? std::optional(format::troupe)
+                                                                           : std::nullopt;
 }
 
 operations read(std::string_view text, std::optional<format> file_format) {

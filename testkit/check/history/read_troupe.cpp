@@ -157,9 +157,54 @@ class json_parser {
   json::json_document document_{&pool_};
 };
 
+/// The line on which each element of an array begins. Precondition: the text is that array, in valid JSON.
+std::vector<std::size_t> find_element_lines(std::string_view text) {
+  std::vector<std::size_t> lines;
+  std::size_t line = 1, depth = 0;
+  bool is_in_string = false, expects_element = false;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char letter = text[at];
+    if (is_in_string) {
+      at += letter == '\\' ? 1 : 0;
+      is_in_string = letter != '"';
+    } else if (letter == '\n') {
+      ++line;
+    } else if (letter != ' ' && letter != '\t' && letter != '\r') {
+      if (expects_element)
+        lines.push_back(line);
+      depth += letter == '[' || letter == '{' ? 1 : 0;
+      depth -= letter == ']' || letter == '}' ? 1 : 0;
+      is_in_string = letter == '"';
+      expects_element = depth == 1 && (letter == '[' || letter == ',');
+    }
+  }
+  return lines;
+}
+
+operations read_json_array(std::string_view text) {
+  json::json_document document;
+  if (const auto result = json::parse_document(document, text); result.IsError()) {
+    const auto before = text.substr(0, result.Offset());
+    const auto line_start = before.rfind('\n') + 1; // 0 if there is no newline
+    throw read_error(
+        1 + static_cast<std::size_t>(std::ranges::count(before, '\n')),
+        fmt::format("at byte {}: {}", before.size() - line_start + 1, json::describe_error(result, text)));
+  }
+  const auto lines = find_element_lines(text);
+  operations history;
+  for (const auto& element : document.GetArray()) {
+    const auto line_number = lines.at(history.size());
+    json_line object(element, line_number);
+    history.push_back(read_operation(object, line_number));
+  }
+  return history;
+}
+
 } // namespace
 
 operations read_troupe(std::string_view text) {
+  if (const auto first = text.find_first_not_of(" \t\r\n"); first != text.npos && text[first] == '[')
+    return read_json_array(text);
   operations history;
   json_parser parser;
   for_each_line(text, [&](std::string_view content, std::size_t line_number) {
