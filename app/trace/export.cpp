@@ -48,7 +48,7 @@ class perfetto_writer {
   /// Returns false after a write error, which the stream then has.
   bool add(const std::vector<trace::trace_record>& records) {
     for (const auto& record : records) {
-      if (out_ && in_time_range(options_, record.begin - start_time_))
+      if (out_ && (record.event == "name" || in_time_range(options_, record.begin - start_time_)))
         ordered_.add(record);
       if (text_.size() >= write_chunk_bytes) {
         out_ << text_;

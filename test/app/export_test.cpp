@@ -38,11 +38,12 @@ std::set<std::string> reached_from_clients(const rapidjson::Document& document) 
   std::map<int, std::string> names;
   std::set<std::string> reached;
   std::string source; // the start of an arrow directly precedes its end
-  for (const auto& event : document["traceEvents"].GetArray()) {
-    auto& name = names[event["pid"].GetInt()];
+  for (const auto& event : document["traceEvents"].GetArray())
     if (event["name"] == "process_name")
-      name = event["args"]["name"].GetString();
-    else if (event["ph"] == "s")
+      names[event["pid"].GetInt()] = event["args"]["name"].GetString();
+  for (const auto& event : document["traceEvents"].GetArray()) {
+    const auto& name = names[event["pid"].GetInt()];
+    if (event["ph"] == "s")
       source = name;
     else if (event["ph"] == "f" &&
              (source.starts_with("client ") || (reached.contains(source) && source != name)))

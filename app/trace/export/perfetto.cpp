@@ -107,14 +107,14 @@ class perfetto_exporter : public exporter {
  public:
   perfetto_exporter(std::string& out, std::int64_t origin) : out_(out), origin_(origin) {
     out_ += "{\"displayTimeUnit\":\"ns\",\"traceEvents\":[";
-    name_process(global_pid, "global");
   }
 
   void add(const trace_record& record) override {
+    if (record.event == "name") {
+      names_[record.replica] = record.text.str();
+      return;
+    }
     latest_ = std::max({latest_, record.begin, record.end});
-    if (record.event == "name")
-      write_metadata("process_labels", pid_of(record.replica), pid_of(record.replica) * threads_per_process,
-                     fmt::format("\"labels\":{}", quote_json(record.text)));
     if (record.kind == event_kind::note)
       return write_instant(record);
     const auto pid = pid_of(process_of(record));
@@ -139,6 +139,7 @@ class perfetto_exporter : public exporter {
   void finish() override {
     for (auto& [pid, state] : roles_)
       end_role(pid, state, latest_ + gap_ns);
+    name_processes();
     out_ += "\n]}\n";
   }
 
@@ -166,7 +167,6 @@ class perfetto_exporter : public exporter {
       const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number, 16);
       const bool is_number = name.size() == 4 && error == std::errc() && end == name.data() + name.size();
       entry->second = is_number ? first_pid + number : first_other_pid + pids_.size();
-      name_process(entry->second, (is_client_id(name) ? "client " : "replica ") + name);
     }
     return entry->second;
   }
@@ -200,6 +200,16 @@ class perfetto_exporter : public exporter {
       write_metadata("thread_sort_index", pid, tid, fmt::format("\"sort_index\":{}", number));
     }
     return tid;
+  }
+
+  /// This comes last, because a dump of the buffer in memory has the members' names at its end.
+  void name_processes() {
+    name_process(global_pid, "global");
+    for (const auto& [id, pid] : pids_) {
+      const auto name = names_.find(id);
+      name_process(pid, name != names_.end() ? fmt::format("{} ({})", name->second, id)
+                                             : (is_client_id(id) ? "client " : "replica ") + id);
+    }
   }
 
   void name_process(std::uint64_t pid, const std::string& name) {
@@ -334,6 +344,7 @@ class perfetto_exporter : public exporter {
   bool first_ = true;
   std::int64_t latest_ = INT64_MIN / 2;
   std::map<std::string, std::uint64_t> pids_;
+  std::map<std::string, std::string> names_;           ///< of members, by id
   std::map<std::string, std::uint64_t> extra_threads_; ///< actors that are not in `threads`
   std::set<std::uint64_t> named_;
   std::unordered_map<std::uint64_t, std::int64_t> busy_until_; ///< by thread

@@ -54,8 +54,10 @@ struct event_index {
     CHECK(text(document, "displayTimeUnit") == "ns");
     REQUIRE(document.HasMember("traceEvents"));
     REQUIRE(document["traceEvents"].IsArray());
-    for (const auto& event : document["traceEvents"].GetArray())
-      add(event);
+    for (const bool is_metadata : {true, false})
+      for (const auto& event : document["traceEvents"].GetArray())
+        if ((text(event, "ph") == "M") == is_metadata)
+          add(event);
   }
 
   void add(const json_value& event) {
@@ -64,7 +66,7 @@ struct event_index {
     if (phase == "M")
       return add_metadata(event);
     ns(event["ts"]);
-    CHECK(process_names.contains(number(event, "pid"))); // metadata precedes the first event
+    CHECK(process_names.contains(number(event, "pid")));
     CHECK(thread_names.contains(thread_of(event)));
     if (phase == "X") {
       const auto is_role = text(event, "cat") == "role";
@@ -293,6 +295,20 @@ TEST_CASE("perfetto: times count from the start of the run, whatever its clock h
   constexpr std::int64_t year = 365LL * 24 * 3600 * 1'000'000'000;
   CHECK((times_with(year) == expected));
   CHECK((times_with(-year) == expected));
+}
+
+TEST_CASE("perfetto: a process has its member's name, wherever the trace gives that") {
+  const auto run = timeline_of(R"({"event":"header","format":4,"mode":"real","began":0}
+{"event":"start","id":1,"at":1,"replica":"0000"}
+{"event":"name","id":2,"at":2,"replica":"0001","text":"berlin"}
+{"event":"start","id":3,"at":3,"replica":"0001"}
+{"event":"start","id":4,"at":4,"replica":"0002"}
+{"event":"name","id":5,"at":5,"replica":"0000","text":"paris"}
+)");
+  const auto document = parse_json(export_as(target::perfetto, run).text);
+  CHECK(event_index(document).process_names ==
+        std::map<std::uint64_t, std::string>{
+            {1, "global"}, {1000, "paris (0000)"}, {1001, "berlin (0001)"}, {1002, "replica 0002"}});
 }
 
 TEST_CASE("perfetto: shows crashes and roles, with processes in order") {
