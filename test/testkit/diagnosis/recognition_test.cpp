@@ -135,6 +135,44 @@ TEST_CASE_FIXTURE(unknown_protocol,
   CHECK(type_of(known, role::vote) == "w");
 }
 
+TEST_CASE_FIXTURE(written_run, "recognition: requests for votes do not stand in for missing heartbeats") {
+  std::string request = "q", announcement;
+  int repeats = 1;
+  bool replicates = false;
+  SUBCASE("their name means nothing") {}
+  SUBCASE("a candidate repeats them in its term") {
+    request = "RequestVote";
+    repeats = 4;
+  }
+  SUBCASE("the winner sends appends only for puts") { replicates = true; }
+  SUBCASE("the winner's only heartbeat is still one") { announcement = "z"; }
+  for (int term = 1; term <= 12; ++term) {
+    const int winner = term % 2;
+    const auto value = fmt::format("value{}", term);
+    const auto broadcast = [&](const std::string& type, const std::string& reply, const std::string& more) {
+      for (int peer = (winner + 1) % 5; peer != winner; peer = (peer + 1) % 5) {
+        send(winner, peer, type, fmt::format(R"("x":{},"leader":"000{}"{})", term, winner, more));
+        send(peer, winner, reply, fmt::format(R"("x":{},"y":true)", term));
+      }
+      wait(50ms);
+    };
+    for (int round = 0; round < repeats; ++round)
+      broadcast(request, "w", "");
+    if (!announcement.empty())
+      broadcast(announcement, "j", "");
+    put(winner, value);
+    if (replicates)
+      broadcast("z", "j", fmt::format(R"(,"h":["{}"])", value));
+    acknowledge(winner, value);
+    wait(200ms);
+  }
+  const auto run = transcript();
+  const auto known = diagnosis::recognize({&run});
+  CHECK(type_of(known, role::vote_request) == request);
+  CHECK(type_of(known, role::vote) == "w");
+  CHECK(type_of(known, role::append) == (replicates ? "z" : announcement));
+}
+
 TEST_CASE_FIXTURE(unknown_protocol, "recognition: one type of reply for votes and appends") {
   vote.type = ack.type = "response";
   SUBCASE("a field tells them apart") {

@@ -7,6 +7,7 @@
 
 #include <cmath>
 #include <functional>
+#include <tuple>
 #include <utility>
 
 namespace troupe::diagnosis {
@@ -27,6 +28,7 @@ constexpr double min_single_sent_by_leader = 0.9; ///< of one that goes to singl
 constexpr double min_naming_leader = 0.9;         ///< of such a type, relative to the main one
 constexpr double min_extra_naming_leader = 0.5;   ///< of a winner's announcement, beyond its request
 constexpr double min_new_candidates = 0.3;        ///< of the terms in which nobody wins
+constexpr double min_new_terms = 0.5;             ///< of a candidate's requests, the first in their terms
 constexpr double min_usual_flag = 0.75;
 constexpr double min_repeating_term = 0.8;
 constexpr double min_following_request = 0.8; ///< of a type of reply
@@ -51,6 +53,14 @@ const raft_message* last_before(const raft_run& run, instant time,
   const auto earlier = run.sent_between(time - max_related_gap, time);
   const auto found = std::find_if(earlier.rbegin(), earlier.rend(), test);
   return found == earlier.rend() ? nullptr : &*found;
+}
+
+/// Counts the messages whose number exceeds all earlier ones. A hit has another sender than the last of
+/// those.
+void add_new_senders(share& result, const message_list& messages, const std::string& name) {
+  for (const message* highest = messages.empty() ? nullptr : messages.front(); const auto* item : messages)
+    if (item->body->number(name) > highest->body->number(name))
+      result.add(std::exchange(highest, item)->from != item->from);
 }
 
 /// A field of one type of message.
@@ -219,9 +229,47 @@ class recognizer {
 
   // ---- appends: what goes to all peers while puts succeed
 
+  /// Whether the replicas take turns to send the type, about once with each value of this rising number.
+  static bool has_campaign_terms(const type_profile& profile, const std::string& name) {
+    share new_sender, new_term;
+    for (const auto& messages : profile.by_run) {
+      add_new_senders(new_sender, messages, name);
+      std::set<std::tuple<replica_id, replica_id, std::optional<std::int64_t>>> seen;
+      for (const auto* item : messages)
+        new_term.add(seen.emplace(item->from, item->to, item->body->number(name)).second);
+    }
+    return new_sender.total >= min_fruitless_terms && new_sender.value() >= min_new_candidates &&
+           new_term.value() >= min_new_terms;
+  }
+
+  /// Whether the type's senders have usually asked for votes in the same term, with another type.
+  bool follows_election(const std::string& type) const {
+    const pattern later{type};
+    return std::ranges::any_of(types_, [&](const auto& other) {
+      return other.first != type && other.second.fans_out() && !sounds_like_pre_vote(other.first) &&
+             best_link(other.first, other.second.counters, {&later, 1}).is_convincing();
+    });
+  }
+
+  /// Whether the type belongs to an election. If a leader sends no heartbeats, elections never stop, and
+  /// their messages come just before the answers to puts, as appends would.
+  bool is_campaign(const std::string& type) const {
+    const auto& profile = types_.at(type);
+    if (!profile.put_fields.empty() || name_has(type, {"append", "heart"}))
+      return false;
+    const auto is_term = [&](const std::string& name) { return has_campaign_terms(profile, name); };
+    return name_has(type, {"vot"}) ||
+           (std::ranges::any_of(profile.counters, is_term) && !follows_election(type));
+  }
+
   std::optional<std::string> main_append_type() const {
+    std::set<std::string> possible;
+    for (const auto& [type, profile] : types_)
+      if (profile.fans_out() && !is_campaign(type))
+        possible.insert(type);
     tally<std::string> counts;
-    for (const auto& item : before_each_ok([&](const auto& sent) { return profile_of(sent).fans_out(); }))
+    for (const auto& item :
+         before_each_ok([&](const auto& sent) { return possible.contains(sent.body->type); }))
       ++counts[item.body->type];
     if (counts.empty())
       for (const auto& [type, profile] : types_)
@@ -249,7 +297,7 @@ class recognizer {
 
   bool is_further_append(const std::string& type, const std::string& main_type) const {
     const auto& profile = types_.at(type);
-    if (name_has(type, {"vot", "elect"}) ||
+    if (name_has(type, {"vot", "elect"}) || is_campaign(type) ||
         profile.names_itself.value() < min_naming_leader * types_.at(main_type).names_itself.value())
       return false;
     if (profile.fans_out())
@@ -367,9 +415,7 @@ class recognizer {
       return;
     for (const auto& name : profile_of(*latest).counters) {
       share new_sender;
-      for (const message* highest = latest; const auto* item : profile_of(*latest).by_run.front())
-        if (item->body->number(name) > highest->body->number(name))
-          new_sender.add(std::exchange(highest, item)->from != item->from);
+      add_new_senders(new_sender, profile_of(*latest).by_run.front(), name);
       if (new_sender.total >= min_fruitless_terms &&
           (new_sender.value() >= min_new_candidates || name_has(latest->body->type, {"vot"})))
         return add_vote_request({latest->body->type, name}, {latest});
