@@ -49,6 +49,7 @@ enum class rule {
   no_leader,
   short_terms,
   dropped_requests,
+  misaddressed_reply,
   endless_retries,
   stuck_replication,
   slow_start,

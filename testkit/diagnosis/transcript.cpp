@@ -46,6 +46,19 @@ class operation_reader {
       owner.value = value->text;
   }
 
+  /// Notes the message if it is a reply for a client. One with a key may pass the request on to a peer.
+  void add_peer_message(const message& item, const message_body& body) {
+    if ((body.type != "ok" && body.type != "redirect" && body.type != "fail") ||
+        (item.to != item.from && body.find("key")))
+      return;
+    const auto found = attempts_.find(std::string(body.text("MID")));
+    if (found == attempts_.end())
+      return;
+    auto& asked = found->second.first->attempts[found->second.second];
+    if (asked.request.to == item.from && asked.result == answer::none && !asked.misaddressed_reply)
+      asked.misaddressed_reply = item;
+  }
+
  private:
   static answer answer_in(const message_body& reply, const operation& request) {
     constexpr std::int64_t key_does_not_exist = 20; // Maelstrom's error code
@@ -78,6 +91,7 @@ transcript::transcript(std::size_t replica_count, std::vector<message> messages,
     : replicas(replica_count), events_(std::move(events)) {
   std::ranges::stable_sort(messages, {}, &message::serial);
   operation_reader clients(operations);
+  std::vector<const message*> to_senders;
   for (auto& item : messages) {
     if (course::is_client(item.from))
       clients.add_request(item);
@@ -85,12 +99,17 @@ transcript::transcript(std::size_t replica_count, std::vector<message> messages,
       clients.add_reply(item);
     else if (item.from != item.to)
       peer_messages.push_back(std::move(item));
+    else
+      to_senders.push_back(&item);
   }
+  for (const auto* item : to_senders)
+    clients.add_peer_message(*item, read_body(item->bytes));
   collect_words();
   for (const message* previous = nullptr; auto& item : peer_messages) {
     item.body = previous && previous->serial == item.serial && !previous->body->has_parts
                     ? previous->body
                     : std::make_shared<const message_body>(read_body(item.bytes, words_, item.to));
+    clients.add_peer_message(item, *item.body);
     previous = &item;
   }
 }

@@ -48,6 +48,8 @@ struct attempt {
   answer result = answer::none;
   message reply{};                ///< the first one, unless `result` is `none`
   replica_id leader = no_replica; ///< as the reply names it
+  /// A reply that the request's receiver has addressed to a replica, and not to the client.
+  std::optional<message> misaddressed_reply{};
 };
 
 /// A client's request, with the retries that followed its rejections at once.

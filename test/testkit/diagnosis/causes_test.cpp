@@ -93,6 +93,34 @@ TEST_CASE_FIXTURE(first_term, "causes: the member `leader` shows an outage witho
   CHECK(symptom_of(*this) == (leads ? "dropped-requests" : "no-leader"));
 }
 
+TEST_CASE_FIXTURE(first_term, "causes: a reply to a replica is told from a dropped or forwarded request") {
+  failure = course::failure_kind::no_progress;
+  std::string type = "redirect", members, expected = "misaddressed-reply";
+  int sender = 1, receiver = 1;
+  SUBCASE("a redirect goes to its sender") {}
+  SUBCASE("it is the request with another type") { members = R"(,"key":"k")"; }
+  SUBCASE("it goes to the leader") { receiver = 0; }
+  SUBCASE("an answer goes to its sender") { type = "ok"; }
+  SUBCASE("the request is forwarded under that name") {
+    receiver = 0;
+    members = R"(,"key":"k")";
+    expected = "dropped-requests";
+  }
+  SUBCASE("the leader answers through the follower") {
+    type = "ok";
+    sender = 0;
+    expected = "dropped-requests";
+  }
+  for (int round = 0; round < 40; ++round) {
+    for (const int follower : {1, 2, 3, 4})
+      send(0, follower, "append", 1);
+    put(1, fmt::format("value{}", round));
+    send(sender, receiver, type, fmt::format(R"("MID":"Mvalue{}"{})", round, members));
+    wait(200ms);
+  }
+  CHECK(symptom_of(*this) == expected);
+}
+
 TEST_CASE_FIXTURE(first_term, "causes: a reply to a rejected request is named") {
   failure = course::failure_kind::protocol_error;
   ask(1);

@@ -65,6 +65,10 @@ bool has_served_later_put(const raft_run& run, const message& request) {
   });
 }
 
+bool has_misaddressed_reply(const operation* request) {
+  return request->attempts.back().misaddressed_reply.has_value();
+}
+
 /// Whether the replica has sent appends or an `ok` around that time.
 bool acts_as_leader(const raft_run& run, replica_id replica, instant time) {
   if (run.known.has_term(role::append)) {
@@ -192,6 +196,9 @@ std::optional<likely_cause> explain_fates(const checked_run& run, const operatio
                    requests.size(), requests.size() == 1 ? "was" : "were", fate.text),
        {handling(example, "gets one of them")}},
       suspects_for(*fate.symptom)};
+  if (const auto& reply = requests.front()->attempts.back().misaddressed_reply)
+    cause.symptom.evidence = {arrival(example, "gets one of them"),
+                              decision(*reply, "sends its reply to " + to_string(reply->to))};
   cause.symptom.remedy = fate.remedy;
   return cause;
 }
@@ -212,6 +219,10 @@ request_fate fate_of(const checked_run& run, const operation& request) {
   constexpr std::string_view answer_sooner =
       "Hold requests only briefly, because those of a killed replica are lost. Some always are.";
   const auto& last = request.attempts.back().request;
+  if (const auto& reply = request.attempts.back().misaddressed_reply)
+    return {reply->to == reply->from ? "answered with a message that the replica addressed to itself"
+                                     : "answered with a message to another replica, and not to the client",
+            describe(rule::misaddressed_reply).remedy, rule::misaddressed_reply};
   if (request.attempts.size() > 1 && run.end() - last.sent < 100ms) {
     const auto& rejected = request.attempts[request.attempts.size() - 2];
     if (rejected.result == attempt::answer::fail && rejected.leader == rejected.reply.from)
@@ -246,6 +257,9 @@ request_fate fate_of(const checked_run& run, const operation& request) {
 std::optional<likely_cause> explain_stall(const checked_run& run, const operation_list& stalled) {
   if (stalled.empty())
     return std::nullopt;
+  // No leader would help these, and a replica that sends such replies does read its messages.
+  if (2 * std::ranges::count_if(stalled, has_misaddressed_reply) > std::ssize(stalled))
+    return explain_fates(run, stalled);
   if (answers_nothing(run))
     return likely_cause{{rule::answers_nothing,
                          no_replica,

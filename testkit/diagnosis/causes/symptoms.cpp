@@ -32,6 +32,11 @@ std::span<const rule_description> symptoms() {
           rule::dropped_requests, "dropped-requests",
           "Redirect or queue each request. Empty the queue when you win, and when you hear from a leader.",
           "The course's clients never repeat a request that gets no reply.", "put get redirect queue"),
+      symptom(rule::misaddressed_reply, "misaddressed-reply",
+              "Set a reply's `dst` to the request's `src`. A redirect names the leader only in `leader`.",
+              "The simulator delivers a message to its `dst`, and a client never repeats a request that gets "
+              "no reply.",
+              "dst src redirect"),
       symptom(
           rule::endless_retries, "endless-retries",
           "Take the leader from each valid append, and name it in your redirects. A leader serves requests.",
