@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <sstream>
 #include <sys/stat.h>
+#include <termios.h>
 
 namespace troupe::test::drill_command_test {
 
@@ -132,6 +133,14 @@ TEST_CASE("troupe-sim drill: runs each line of a pipe as it arrives, and stops a
   CHECK(run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "/dev/zero"}).status == 2);
 }
 
+TEST_CASE("troupe-sim drill: a value that ends with a space is not called missing") {
+  const temp_directory dir;
+  dir.write("in", "start 3 replicas\nput x=\"a \"\nget x\nget y\n");
+  const auto out = run_process(dir, {TROUPE_SIM, "drill", "-"}, {.in = "in"}).out;
+  CHECK_MESSAGE(contains(out, "get x: ok \"a \"\n"), out);
+  CHECK(contains(out, "get y: ok (no value)\n"));
+}
+
 TEST_CASE("troupe-sim play: an export names the line that fails, and spares its input") {
   const temp_directory dir;
   const auto path = dir.write("bad.txt", bad);
@@ -184,6 +193,46 @@ TEST_CASE("troupe-sim drill: at a prompt, Left moves by characters, Ctrl-C drops
   CHECK(drill.wait() == 0);
   CHECK(contains(drill.out(), "Ctrl-D ends the drill"));
   CHECK(contains(file_contents(dir / "saved.txt"), "start 3 replicas\nput x=1 # -\xC3\xBCz\n"));
+}
+
+TEST_CASE("troupe-sim drill: at a prompt, a tab separates words") {
+  const temp_directory dir;
+  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  REQUIRE(::unlockpt(terminal.get()) == 0);
+  process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = ::ptsname(terminal.get())});
+  drill.await_output("drill> ");
+  const std::string keys = "start 3 replicas\nlog 1: 1\t1\t2\nsave saved.txt\n\x04";
+  REQUIRE(::write(terminal.get(), keys.data(), keys.size()) == std::ssize(keys));
+  CHECK(drill.wait() == 0);
+  CHECK(contains(file_contents(dir / "saved.txt"), "expect log 1: 1 1 2\n"));
+}
+
+TEST_CASE("troupe-sim drill: at a prompt, Ctrl-Z restores the terminal, and the line goes on after fg") {
+  const temp_directory dir;
+  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  REQUIRE(::unlockpt(terminal.get()) == 0);
+  const auto type = [&](std::string_view keys) {
+    REQUIRE(::write(terminal.get(), keys.data(), keys.size()) == std::ssize(keys));
+  };
+  const auto reads_whole_lines = [&] {
+    termios mode{};
+    REQUIRE(::tcgetattr(terminal.get(), &mode) == 0);
+    return (mode.c_lflag & ICANON) != 0;
+  };
+  process shell({"/usr/bin/setsid", "--ctty", "/bin/sh", "-c",
+                 R"(exec 2<&0; set -m; "$0" drill -; echo stopped; read -r _; fg)", TROUPE_SIM},
+                dir.path(), {.in = ::ptsname(terminal.get())});
+  shell.await_output("drill> ");
+  type("start 3 replicas\nput x=");
+  shell.await_output("put x=");
+  type("\x1A");
+  shell.await_output("stopped");
+  REQUIRE(reads_whole_lines());
+  type("\n");
+  REQUIRE(eventually([&] { return !reads_whole_lines(); }));
+  type("2\x1B[D1\nsave saved.txt\n\x04"); // with Left
+  CHECK(shell.wait() == 0);
+  CHECK(contains(file_contents(dir / "saved.txt"), "\nput x=12\n"));
 }
 #endif
 

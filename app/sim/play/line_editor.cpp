@@ -4,6 +4,7 @@
 #include <iostream>
 
 #ifdef TROUPE_HAS_LIBEDIT
+#include <csignal>
 #include <histedit.h>
 #include <unistd.h>
 #endif
@@ -20,9 +21,14 @@ class line_editor::session {
     ::el_set(editor_.get(), EL_EDITOR, "emacs");
     ::el_set(
         editor_.get(), EL_PROMPT, +[](EditLine*) { return current_prompt; });
-    ::el_set(editor_.get(), EL_SETTY, "-d", "-intr", nullptr); // Ctrl-C is a key, and no signal
+    ::el_set(editor_.get(), EL_BIND, "^I", "ed-insert", nullptr); // a pasted tab separates words
+    // Ctrl-C and Ctrl-Z are keys, and no signals. EL_SIGNAL would also handle Ctrl-Z, but it passes each
+    // signal on to the whole process group, so that `kill` would also end the script that has started us.
+    ::el_set(editor_.get(), EL_SETTY, "-d", "-intr", "-susp", nullptr);
     ::el_set(editor_.get(), EL_ADDFN, "discard-line", "", discard_line);
     ::el_set(editor_.get(), EL_BIND, "^C", "discard-line", nullptr);
+    ::el_set(editor_.get(), EL_ADDFN, "suspend", "", suspend);
+    ::el_set(editor_.get(), EL_BIND, "^Z", "suspend", nullptr);
   }
 
   std::string read(const std::string& prompt) {
@@ -41,6 +47,14 @@ class line_editor::session {
   static unsigned char discard_line(EditLine* editor, int /*key*/) {
     std::cout << "\n(\"quit\" or Ctrl-D ends the drill)\n";
     ::el_push(editor, "\x15"); // Ctrl-U
+    return CC_REDISPLAY;
+  }
+
+  /// Stops the job as the terminal would, but in the shell's terminal mode.
+  static unsigned char suspend(EditLine* editor, int /*key*/) {
+    ::el_set(editor, EL_PREP_TERM, 0);
+    ::kill(0, SIGTSTP); // returns after `fg`
+    ::el_set(editor, EL_PREP_TERM, 1);
     return CC_REDISPLAY;
   }
 

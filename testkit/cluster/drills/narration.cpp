@@ -31,6 +31,15 @@ bool explains_message(act what) {
          what != act::commits && what != act::truncates && what != act::withdraws;
 }
 
+/// Makes the reply's value visible if it is empty, or ends with a space.
+std::string describe_reply(const std::string& reply) {
+  if (!reply.ends_with(' '))
+    return reply;
+  const std::string prefix = reply.starts_with("ok ") ? "ok " : "mismatch, found ";
+  return reply == prefix ? reply + "(no value)"
+                         : fmt::format("{}\"{}\"", prefix, reply.substr(prefix.size()));
+}
+
 std::string reason_to_append(const raft::entry& entry) {
   if (std::holds_alternative<raft::configuration>(entry.payload))
     return "a change of the members is an entry, which counts at each replica as soon as it is in that one's "
@@ -145,8 +154,8 @@ void runner::narrate_reply(replica_id from, const tracked_request& request, cons
           ? "it has made sure that it still leads, and has applied all committed entries (section 8)"
           : "the entry is committed, and it has applied it (section 5.3)";
   narrate(
-      {.text = fmt::format("{} {} {}: {}{}", number_of(from), is_repeat ? "repeats the answer to" : "answers",
-                           describe_request(request), reply, reply.ends_with(' ') ? "(no value)" : ""),
+      {.text = fmt::format("{} {} {}: {}", number_of(from), is_repeat ? "repeats the answer to" : "answers",
+                           describe_request(request), describe_reply(reply)),
        .reason = reason});
 }
 
