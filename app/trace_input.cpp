@@ -3,6 +3,7 @@
 #include "app/output_file.hpp"
 #include "app/print.hpp"
 #include "app/trace_file.hpp"
+#include "testkit/trace/notices.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -74,13 +75,8 @@ void list_runs(const std::vector<run_files>& runs) {
 } // namespace
 
 void warn_if_incomplete(const trace::recording& file, std::FILE* warnings) {
-  if (!file.gap.empty())
-    warn(warnings, file.path, file.gap);
-  if (!file.complete)
-    warn(warnings, file.path,
-         file.parse_error.empty()
-             ? "no end record: the process was killed or is still running, or its tracing has stopped"
-             : file.parse_error);
+  for (const auto& text : trace::warnings_about(file))
+    warn(warnings, file.path, text);
 }
 
 void trace_input::add_files(const std::vector<std::string>& names) {

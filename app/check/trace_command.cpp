@@ -11,6 +11,7 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
+#include "testkit/trace/notices.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -126,6 +127,8 @@ bool report_violation(const trace::timeline& merged) {
     if (record)
       app::print("  {}\n", describe(*record, merged.start_time()));
   app::print("{}", app::lines{trace::format_facts(trace::explain_failure(merged))});
+  if (const auto members = trace::describe_members(merged); !members.empty())
+    app::print("{}\n", members);
   return true;
 }
 

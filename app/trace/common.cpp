@@ -4,6 +4,7 @@
 #include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
 #include "testkit/check/trace/observed_run.hpp"
+#include "testkit/trace/notices.hpp"
 
 #include <cstdio>
 #include <cstdlib>
@@ -70,7 +71,11 @@ std::string describe(const trace::trace_record& record) {
   case trace::event_kind::note:
     break;
   }
-  return fmt::format("{}{}{}", record.event, record.text.empty() ? "" : ": ", record.text);
+  // A scenario's partition lists the replicas that stay together, which would read like its victims.
+  const bool lists_majority = record.event == "fault" && record.text.starts_with("part_") &&
+                              record.text.contains(" ") && !record.text.contains("skipped");
+  return fmt::format("{}{}{}{}", record.event, record.text.empty() ? "" : ": ", record.text,
+                     lists_majority ? " (the majority; the others are cut off)" : "");
 }
 
 std::string ellipsize(std::string text, std::size_t max_bytes) {
@@ -96,10 +101,7 @@ trace::replica_namer namer_of_nodes(const trace::timeline& timeline) {
 }
 
 void print_member_names(const trace::timeline& timeline) {
-  std::string line;
-  for (const auto& [id, name] : timeline.member_names())
-    line += fmt::format("{}{} is {}", line.empty() ? "members: " : ", ", printable(id), printable(name));
-  if (!line.empty())
+  if (const auto line = trace::describe_members(timeline); !line.empty())
     app::print("{}\n", line);
 }
 

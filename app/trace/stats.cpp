@@ -9,14 +9,14 @@
 #include "protocol/quote.hpp"
 #include "protocol/quote_syntax.hpp"
 #include "testkit/check/trace/delays.hpp"
-#include "testkit/check/trace/observed_run.hpp"
+#include "testkit/check/trace/leaders.hpp"
+#include "testkit/trace/notices.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <utility>
 
 namespace troupe::trace_app {
@@ -39,17 +39,6 @@ struct distribution {
   }
 };
 
-struct leader_period {
-  std::int64_t from = 0;
-  std::int64_t to = 0;
-  std::string leader;
-  std::uint64_t term = 0;
-  bool is_from_before_trace = false;
-  /// These two are empty if the trace does not say.
-  std::string campaigned_because = {};
-  std::string ended_because = {};
-};
-
 struct latency_stats {
   std::map<std::string, distribution> stages;
   distribution total;
@@ -63,97 +52,22 @@ struct latency_stats {
   std::int64_t failed_ns = -1;
 };
 
+/// A part of the run, in ns since its start.
+struct episode {
+  std::string subject; ///< a member's name, or the cause of an outage
+  std::int64_t from = 0;
+  std::optional<std::int64_t> to; ///< nullopt: the end
+};
+
 struct trace_stats {
   latency_stats latency;
   std::map<std::string, std::size_t> messages;                     ///< handled messages by type
   std::map<std::string, std::map<std::string, std::size_t>> links; ///< by link, then by type and outcome
   std::map<std::string, std::uint64_t> depths;                     ///< maximum mailbox depth by actor
-  std::vector<leader_period> leader_periods;
-  std::int64_t start_time = 0; ///< start of the run, in ns
-  std::size_t elections = 0;   ///< number of terms with a candidate
+  std::vector<std::pair<episode, trace::leader_period>> leaders;
+  std::vector<episode> outages, pauses;
+  std::size_t elections = 0; ///< number of terms with a candidate
 };
-
-void track_leadership(trace_stats& stats, const trace::trace_record& record,
-                      std::map<std::string, std::uint64_t>& terms, std::set<std::uint64_t>& campaigns,
-                      std::map<std::string, std::size_t>& open_periods) {
-  if (terms.contains(record.replica) && !record.raft.contains(R"("term")") &&
-      !record.raft.contains(R"("role")"))
-    return; // most changes are of indexes or the lease
-  const auto change = trace::parse(record.raft);
-  // A recording can begin long after an election, with the role that the replica has by then.
-  const bool is_found_in_role =
-      !terms.contains(record.replica) &&
-      std::ranges::count(record.decisions, raft::act::becomes_leader, &raft::decision::what) == 0 &&
-      record.type != "start";
-  auto& term = terms[record.replica];
-  if (change.has("term"))
-    term = change["term"].number();
-  if (!change.has("role"))
-    return;
-  const auto& role = change["role"].text;
-  if (role == "candidate" || (role == "leader" && !is_found_in_role))
-    campaigns.insert(term);
-  if (const auto found = open_periods.find(record.replica); found != open_periods.end()) {
-    stats.leader_periods[found->second].to = record.begin;
-    open_periods.erase(found);
-  }
-  if (role == "leader") {
-    open_periods[record.replica] = stats.leader_periods.size();
-    stats.leader_periods.push_back({record.begin, 0, record.replica, term, is_found_in_role});
-  }
-}
-
-/// Adds to each period why its leader began to campaign, and why it has stopped leading.
-void add_reasons(std::vector<leader_period>& periods, const trace::timeline& timeline) {
-  std::map<std::string, std::string> campaigns; // by replica: the reason for the first of its attempts
-  const auto namer = namer_of_nodes(timeline);
-  const auto end_period = [&](const trace::trace_record& record, const std::string& reason) {
-    for (auto& period : periods)
-      if (period.leader == record.replica && period.to == record.begin && period.ended_because.empty())
-        period.ended_because = reason;
-    campaigns.erase(record.replica);
-  };
-  for (const auto& record : timeline.records()) {
-    if (record.kind == event_kind::note && record.ends_role())
-      end_period(record, record.event == "crash"      ? "it crashed"
-                         : record.event == "exit"     ? "it exited"
-                         : record.sent < record.begin ? "it was killed"
-                                                      : "its trace ends, as after a kill");
-    for (const auto& made : record.decisions) {
-      if (made.what == raft::act::follows)
-        campaigns.erase(record.replica);
-      if (!trace::changes_leadership(made.what))
-        continue;
-      auto reason =
-          trace::describe_reason(made, parse_replica_id(record.replica).value_or(no_replica), namer);
-      if (made.what == raft::act::steps_down) {
-        end_period(record, reason);
-      } else if (made.what != raft::act::becomes_leader) {
-        campaigns.try_emplace(record.replica, std::move(reason));
-      } else if (const auto won = std::ranges::find_if(periods,
-                                                       [&](const auto& period) {
-                                                         return period.leader == record.replica &&
-                                                                period.from == record.begin &&
-                                                                period.term == made.why.own_term.value;
-                                                       });
-                 won != periods.end()) {
-        won->campaigned_because = campaigns[record.replica];
-      }
-    }
-  }
-}
-
-/// Foreign replicas record no roles and no handlers, so their messages must do.
-void add_observations(trace_stats& stats, const trace::observed_run& run) {
-  std::set<std::uint64_t> terms;
-  for (const auto& message : run.messages)
-    if (message.term > 0U)
-      terms.insert(*message.term);
-  stats.elections = terms.size();
-  for (const auto& claim : run.leaderships)
-    stats.leader_periods.push_back(
-        {claim.first->begin, claim.last->begin, claim.replica, claim.term.value_or(0)});
-}
 
 /// The MID, and the client too if `explain` needs it.
 std::string name_of(const trace::request& asked, const trace::request_list& requests) {
@@ -165,11 +79,8 @@ std::string name_of(const trace::request& asked, const trace::request_list& requ
                    : printable(mid);
 }
 
-latency_stats measure_latencies(const trace::timeline& timeline) {
+latency_stats measure_latencies(const trace::request_list& requests, const trace::delay_finder& finder) {
   constexpr std::size_t batch = 500;
-  auto pending_finder = in_background([&] { return trace::delay_finder(timeline); });
-  const trace::request_list requests(timeline);
-  const auto finder = pending_finder.get();
   const auto& all = requests.all();
   const auto is_counted = [](const trace::request& asked) {
     return asked.has_latency() && !asked.is_internal;
@@ -241,31 +152,33 @@ void count_messages(trace_stats& stats, const trace::timeline& timeline) {
   }
 }
 
-void find_leaders(trace_stats& stats, const trace::timeline& timeline) {
-  std::map<std::string, std::uint64_t> terms;
-  std::set<std::uint64_t> campaigns;
-  std::map<std::string, std::size_t> open_periods;
-  for (const auto& record : timeline.records())
-    if (!record.raft.empty()) {
-      track_leadership(stats, record, terms, campaigns, open_periods);
-    } else if (record.kind == event_kind::note && record.ends_role() &&
-               open_periods.contains(record.replica)) {
-      stats.leader_periods[open_periods[record.replica]].to = record.begin;
-      open_periods.erase(record.replica);
-    }
-  stats.elections = campaigns.size();
-  add_reasons(stats.leader_periods, timeline);
-  if (!timeline.has_actors())
-    add_observations(stats, trace::observed_run(timeline));
+void add_leaders(trace_stats& stats, const trace::timeline& timeline, const trace::outages& known) {
+  const auto since_start = [&](const trace::trace_record* record) {
+    return record ? std::optional(record->begin - timeline.start_time()) : std::nullopt;
+  };
+  const auto [periods, changes, elections] = trace::find_leaders(timeline, known);
+  stats.elections = elections;
+  for (const auto& period : periods)
+    stats.leaders.emplace_back(episode{std::string(known.name_of(period.leader)), *since_start(period.first),
+                                       since_start(period.last)},
+                               period);
+  for (std::size_t i = 0; i < changes.size(); ++i)
+    if (!changes[i].outage.empty())
+      stats.outages.push_back({changes[i].outage, *since_start(changes[i].at),
+                               since_start(i + 1 < changes.size() ? changes[i + 1].at : nullptr)});
+  for (const auto& [id, replica] : known.replicas())
+    for (const auto& pause : replica.pauses)
+      stats.pauses.push_back({replica.name, *since_start(pause.first), since_start(pause.last)});
+  std::ranges::stable_sort(stats.pauses, {}, &episode::from);
 }
 
 trace_stats compute_stats(const trace::timeline& timeline) {
-  auto latency = in_background([&] { return measure_latencies(timeline); });
+  auto requests = in_background([&] { return trace::request_list(timeline); });
   trace_stats stats;
-  stats.start_time = timeline.start_time();
   count_messages(stats, timeline);
-  find_leaders(stats, timeline);
-  stats.latency = latency.get();
+  const trace::delay_finder finder(timeline);
+  add_leaders(stats, timeline, finder.known());
+  stats.latency = measure_latencies(requests.get(), finder);
   return stats;
 }
 
@@ -288,19 +201,21 @@ void print_latencies(const latency_stats& latency) {
     app::print("  its command: {}\n", latency.slowest_command);
 }
 
-void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
-  if (!stats.latency.total.samples.empty())
-    print_latencies(stats.latency);
-  if (const auto& latency = stats.latency; latency.failures > 0)
-    app::print("failed requests: {}; the slowest of them was {}, with {}\n", latency.failures,
-               latency.failed_name, format_duration(latency.failed_ns));
+std::string format_times(const episode& time) {
+  return fmt::format("from {} to {}", format_seconds(time.from),
+                     time.to ? format_seconds(*time.to) : "the end");
+}
+
+std::string format_times_and_length(const episode& time) {
+  return format_times(time) + (time.to ? fmt::format(" ({})", format_duration(*time.to - time.from)) : "");
+}
+
+void print_leaders(const trace_stats& stats) {
   app::print("elections: {}\n", stats.elections);
-  for (const auto& period : stats.leader_periods) {
-    const auto id = parse_replica_id(period.leader);
-    app::print("  term {:<4} {} is leader from {} {}\n", period.term, id ? namer(*id) : period.leader,
-               format_seconds(period.from - stats.start_time),
-               period.to == 0 ? "to the end"
-                              : fmt::format("to {}", format_seconds(period.to - stats.start_time)));
+  for (const auto& [time, period] : stats.leaders) {
+    app::print("  term {:<4} {} is leader {}\n", period.term, time.subject, format_times(time));
+    if (period.is_inferred)
+      app::print("            no file has its role, so these times are from its appends\n");
     if (period.is_from_before_trace)
       app::print("            it was already leading when its trace began\n");
     if (!period.campaigned_because.empty())
@@ -308,6 +223,23 @@ void print_text(const trace_stats& stats, const trace::replica_namer& namer) {
     if (!period.ended_because.empty())
       app::print("            that ended because {}\n", period.ended_because);
   }
+  if (!stats.outages.empty())
+    app::print("no leader:\n");
+  for (const auto& outage : stats.outages)
+    app::print("  {}: {}\n", format_times_and_length(outage), outage.subject);
+  if (!stats.pauses.empty())
+    app::print("paused, or without CPU:\n");
+  for (const auto& pause : stats.pauses)
+    app::print("  {} {}\n", pause.subject, format_times_and_length(pause));
+}
+
+void print_text(const trace_stats& stats) {
+  if (!stats.latency.total.samples.empty())
+    print_latencies(stats.latency);
+  if (const auto& latency = stats.latency; latency.failures > 0)
+    app::print("failed requests: {}; the slowest of them was {}, with {}\n", latency.failures,
+               latency.failed_name, format_duration(latency.failed_ns));
+  print_leaders(stats);
   if (!stats.messages.empty())
     app::print("messages handled by actors:\n");
   for (const auto& [type, count] : stats.messages)
@@ -336,6 +268,32 @@ void write_slowest(json::json_writer& out, const latency_stats& latency) {
   }
 }
 
+void write_leaders(json::json_writer& out, const trace_stats& stats) {
+  const auto write_episode = [&](std::string_view subject, const episode& time) {
+    out.member(subject, time.subject);
+    out.member("from", time.from);
+    if (time.to)
+      out.member("to", *time.to);
+  };
+  out.member("elections", stats.elections);
+  out.member("leaders", stats.leaders, [&](const auto& led) {
+    const auto& [time, period] = led;
+    out.member("leader", period.leader);
+    out.member("term", period.term);
+    write_episode("name", time);
+    if (period.is_inferred)
+      out.member("inferred", true);
+    if (!period.elected_because.empty())
+      out.member("elected_because", period.elected_because);
+    if (!period.campaigned_because.empty())
+      out.member("campaigned_because", period.campaigned_because);
+    if (!period.ended_because.empty())
+      out.member("ended_because", period.ended_because);
+  });
+  out.member("outages", stats.outages, [&](const episode& time) { write_episode("cause", time); });
+  out.member("pauses", stats.pauses, [&](const episode& time) { write_episode("name", time); });
+}
+
 void print_json(trace_stats& stats) {
   std::string text;
   json::json_writer out(text, json::layout::indented);
@@ -362,18 +320,7 @@ void print_json(trace_stats& stats) {
       out.object([&] { write_slowest(out, stats.latency); });
     }
     out.member("failed", stats.latency.failures);
-    out.member("elections", stats.elections);
-    out.member("leaders", stats.leader_periods, [&](const leader_period& period) {
-      out.member("leader", period.leader);
-      out.member("term", period.term);
-      out.member("from", period.from - stats.start_time);
-      if (period.to != 0)
-        out.member("to", period.to - stats.start_time);
-      if (!period.campaigned_because.empty())
-        out.member("campaigned_because", period.campaigned_because);
-      if (!period.ended_because.empty())
-        out.member("ended_because", period.ended_because);
-    });
+    write_leaders(out, stats);
     out.member("largest_depths", stats.depths);
   });
   std::fputs(text.c_str(), stdout);
@@ -391,9 +338,9 @@ void add_stats(CLI::App& app, exit_status& status) {
     auto stats = compute_stats(timeline);
     if (!options->json)
       print_member_names(timeline);
-    if (const auto missing = trace::missing_members(timeline.files()); !missing.empty())
-      app::print(stderr, "troupe-trace: there is no file of {}, so a leader may be missing\n", missing);
-    options->json ? print_json(stats) : print_text(stats, namer_of_nodes(timeline));
+    if (const auto warning = trace::warning_of_missing_files(timeline); !warning.empty())
+      app::print(stderr, "troupe-trace: {}\n", warning);
+    options->json ? print_json(stats) : print_text(stats);
     status = success;
   });
 }

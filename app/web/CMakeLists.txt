@@ -4,6 +4,7 @@ troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/viewer.html viewer.cpp
 troupe_library(troupe_web
   SOURCES
     report/contents.cpp
+    report/leaders.cpp
     report/operations.cpp
     report/pack.cpp
     report/page.cpp

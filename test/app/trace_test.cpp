@@ -480,7 +480,7 @@ TEST_CASE("trace: closed standard descriptors do not corrupt the trace file") {
                   "[ $((n += 1)) -gt 300 ]; do sleep 0.1; done; "
                   "kill -TERM $!; wait $! && '" TROUPE_TRACE "' stats t"});
     CHECK(result.status == 0);
-    CHECK(result.err == "troupe-trace: there is no file of 0001, so a leader may be missing\n");
+    CHECK(result.err == "troupe-trace: there is no file of 0001, so its state and its replies are missing\n");
   }
 }
 

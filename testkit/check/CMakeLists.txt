@@ -48,6 +48,7 @@ troupe_library(troupe_trace_check INSTALL
     trace/explain_value.cpp
     trace/explanation.cpp
     trace/invariant_checker.cpp
+    trace/leaders.cpp
     trace/observed_run.cpp
     trace/outages.cpp
     trace/requests.cpp

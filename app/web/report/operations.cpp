@@ -2,7 +2,6 @@
 
 #include "actors/system/parallel.hpp"
 #include "app/web/report/tables.hpp"
-#include "testkit/check/trace/delays.hpp"
 
 #include <algorithm>
 #include <fmt/ranges.h>
@@ -60,10 +59,9 @@ std::vector<linearization> find_linearizations(const trace::timeline& timeline,
   return points;
 }
 
-std::vector<trace::delay> find_longest_delays(const trace::timeline& timeline,
+std::vector<trace::delay> find_longest_delays(const trace::delay_finder& finder,
                                               const std::vector<trace::request>& requests) {
   constexpr std::size_t batch = 500;
-  const trace::delay_finder finder(timeline);
   std::vector<trace::delay> longest(requests.size());
   parallel_for_batches(requests.size(), batch, [&](std::size_t i) {
     if (requests[i].has_latency())
@@ -75,7 +73,8 @@ std::vector<trace::delay> find_longest_delays(const trace::timeline& timeline,
 
 } // namespace
 
-void add_operations(tables& out, const trace::timeline& timeline, const trace::request_list& requests) {
+void add_operations(tables& out, const trace::timeline& timeline, const trace::request_list& requests,
+                    const trace::delay_finder& finder) {
   column client{"op_client"}, kind{"op_kind"}, key{"op_key"}, written{"op_value"}, expected{"op_expected"},
       result{"op_result"}, call{"op_call", true}, done{"op_done", true}, sendings{"op_sendings"},
       point_time{"op_linearization_time", true}, point_row{"op_linearization_row"}, index{"op_index"},
@@ -84,7 +83,7 @@ void add_operations(tables& out, const trace::timeline& timeline, const trace::r
       mid_text{"mid_text"}, delay{"op_delay", true}, delay_text{"op_delay_text"}, fields{"op_fields"},
       key_operation{"key_operation"}, key_text{"key_text"};
   const auto points = find_linearizations(timeline, requests);
-  const auto delays = find_longest_delays(timeline, requests.all());
+  const auto delays = find_longest_delays(finder, requests.all());
   for (std::size_t i = 0; i < requests.all().size(); ++i) {
     const auto& asked = requests.all()[i];
     if (asked.is_internal)

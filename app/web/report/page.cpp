@@ -11,6 +11,7 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
+#include "testkit/trace/notices.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -29,8 +30,9 @@ struct verdict {
   operation_ids counterexample;
 };
 
-void check_history(const trace::timeline& timeline, const trace::client_history& observed,
+void check_history(const trace::timeline& timeline, const trace::request_list& requests,
                    std::chrono::nanoseconds limit, verdict& outcome) {
+  const auto observed = trace::history_of(timeline, requests);
   const auto mark_unchecked = [&outcome](const std::string& reason) {
     if (outcome.state != "ok")
       return;
@@ -63,8 +65,8 @@ void check_history(const trace::timeline& timeline, const trace::client_history&
       !history::find_order_violation(observed.operations, observed.writes_in_log)) {
     mark_if_vacuous();
     if (outcome.state == "ok")
-      outcome.summary += fmt::format(", {} operations linearizable",
-                                     std::max(observed.observations.size(), observed.operations.size()));
+      outcome.summary += fmt::format(", {} requests linearizable",
+                                     std::ranges::count(requests.all(), false, &trace::request::is_internal));
     return;
   }
   history::check_limits limits;
@@ -131,7 +133,7 @@ verdict check_run(const trace::timeline& timeline, const trace::request_list& re
       if (record)
         outcome.rows.push_back(row_of(timeline, *record));
   }
-  check_history(timeline, trace::history_of(timeline, requests), limit, outcome);
+  check_history(timeline, requests, limit, outcome);
   if (!violation || violation->events.back()->event != "violation")
     return outcome;
   // Such a violation may be recorded at the end of the run. Show the offending reply or request instead.
@@ -150,8 +152,17 @@ void write_file(json::json_writer& out, const trace::recording& file) {
   out.member("replica", file.replica);
   out.member("command", file.command);
   out.member("seed", std::to_string(file.seed)); // JavaScript numbers cannot represent all 64-bit seeds
-  out.member("parse_error", file.parse_error);
-  out.member("complete", file.complete);
+}
+
+/// What `troupe-trace stats` warns of.
+std::vector<std::string> find_warnings(const trace::timeline& timeline) {
+  std::vector<std::string> warnings;
+  for (const auto& file : timeline.files())
+    for (const auto& text : trace::warnings_about(file))
+      warnings.push_back(fmt::format("{}: {}", file.path, text));
+  if (auto text = trace::warning_of_missing_files(timeline); !text.empty())
+    warnings.push_back(std::move(text));
+  return warnings;
 }
 
 std::string format_header(const tables& data, const trace::timeline& timeline, const verdict& outcome,
@@ -161,6 +172,7 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
   out.object([&] {
     out.member("format", 1);
     out.member("files", timeline.files(), [&](const auto& file) { write_file(out, file); });
+    out.member("warnings", find_warnings(timeline));
     out.member("replicas", data.replicas);
     out.key("names");
     out.object([&] {
@@ -168,6 +180,7 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
         out.member(id, name);
     });
     out.member("is_foreign", data.is_foreign);
+    out.member("has_unique_mids", timeline.has_nodes());
     out.member("strings", data.strings.all());
     out.member("zero_ns", data.zero_ns);
     describe_columns(out, data.columns);
@@ -183,6 +196,7 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
       const auto* record = timeline.find(fact.event);
       out.member("text", fact.text);
       out.member("row", record ? row_of(timeline, *record) : -1);
+      out.member("is_at_arrival", fact.is_at_arrival);
     };
     out.member("facts", trace::explain_failure(timeline), write_fact);
     out.member("findings", notes.findings, write_fact);
@@ -193,11 +207,15 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
 }
 
 tables fill_tables(const trace::timeline& timeline, const trace::request_list& requests) {
-  auto data = make_tables(timeline);
+  const trace::delay_finder finder(timeline);
+  const auto leaders = trace::find_leaders(timeline, finder.known());
+  auto data = make_tables(timeline, leaders);
   add_rows(data, timeline);
   add_states(data, timeline);
+  add_leaders(data, timeline, leaders);
+  add_pauses(data, timeline, finder.known());
   add_carried_values(data, timeline);
-  add_operations(data, timeline, requests);
+  add_operations(data, timeline, requests, finder);
   return data;
 }
 

@@ -107,8 +107,7 @@ class state_table {
     state.apply(content);
     if (content["role"].text == "pre_vote_request") // it has the next term
       state.term = before.term;
-    // The viewer adds up the differences between terms, which must therefore be exact in JavaScript.
-    state.term = std::min(state.term, std::uint64_t{1} << 50U);
+    state.term = std::min(state.term, max_exact_term);
     state.role = knows_roles_ ? role_by_protocol(message, content["role"].text, before, state)
                               : claimed_role(message.from, state);
     if (is_new || state != before)
@@ -222,7 +221,7 @@ std::int64_t tables::replica(const std::string& name) const {
   return found != replicas.end() && *found == name ? found - replicas.begin() : -1;
 }
 
-tables make_tables(const trace::timeline& timeline) {
+tables make_tables(const trace::timeline& timeline, const trace::leader_history& leaders) {
   tables out;
   std::unordered_set<const std::string*> symbols; // comparing addresses is faster
   for (const auto& record : timeline.records())
@@ -233,6 +232,8 @@ tables make_tables(const trace::timeline& timeline) {
   std::set<std::string> ids;
   for (const auto* const id : symbols)
     ids.insert(*id);
+  for (const auto& period : leaders.periods)
+    ids.insert(period.leader);
   out.names = timeline.member_names();
   std::erase_if(ids, [](const auto& id) { return id.empty() || id == "FFFF" || trace::is_client_id(id); });
   out.replicas.assign(ids.begin(), ids.end());

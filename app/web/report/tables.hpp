@@ -2,7 +2,8 @@
 // Converts a timeline to columnar tables. Private to app/web/report.
 
 #include "app/web/report/pack.hpp"
-#include "testkit/check/trace/requests.hpp"
+#include "testkit/check/trace/delays.hpp"
+#include "testkit/check/trace/leaders.hpp"
 
 #include <map>
 #include <set>
@@ -11,6 +12,9 @@
 #include <vector>
 
 namespace troupe::web {
+
+/// The viewer adds up the differences between terms, which must therefore be exact in JavaScript.
+inline constexpr std::uint64_t max_exact_term = std::uint64_t{1} << 50U;
 
 /// The columns of all tables and the data that they share.
 struct tables {
@@ -26,14 +30,19 @@ struct tables {
   std::int64_t replica(const std::string& name) const;
 };
 
-/// Creates empty tables with the run's replicas and start time.
-tables make_tables(const trace::timeline& timeline);
+/// Creates empty tables with the run's replicas and start time. A leader counts even if its file is missing.
+tables make_tables(const trace::timeline& timeline, const trace::leader_history& leaders);
 
 /// Adds one row per record.
 void add_rows(tables& out, const trace::timeline& timeline);
 /// Adds the full Raft state after each change, all log writes, and the applied indexes. The state of a
 /// foreign replica is what its messages claim.
 void add_states(tables& out, const trace::timeline& timeline);
+
+/// Adds the periods of the leaders, and who leads or why nobody does.
+void add_leaders(tables& out, const trace::timeline& timeline, const trace::leader_history& leaders);
+/// Adds the times in which a process did not run.
+void add_pauses(tables& out, const trace::timeline& timeline, const trace::outages& known);
 
 /// Adds the values of clients that each message carries.
 void add_carried_values(tables& out, const trace::timeline& timeline);
@@ -42,7 +51,8 @@ void add_carried_values(tables& out, const trace::timeline& timeline);
 using operation_ids = std::set<std::pair<std::string, std::string>>;
 
 /// Adds the client operations.
-void add_operations(tables& out, const trace::timeline& timeline, const trace::request_list& requests);
+void add_operations(tables& out, const trace::timeline& timeline, const trace::request_list& requests,
+                    const trace::delay_finder& finder);
 /// Marks operations. `culprits` are not linearizable, and `counterexample` shows why.
 void add_highlights(tables& out, const trace::request_list& requests, const operation_ids& culprits,
                     const operation_ids& counterexample);

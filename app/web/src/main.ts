@@ -1,6 +1,6 @@
 // The trace viewer's entry point. Loads the embedded trace and connects the components.
 
-import { elections, failed, faults, unanswered, withNeighbours, type Bookmark } from "./model/bookmarks";
+import { elections, failed, faults, unanswered, type Bookmark } from "./model/bookmarks";
 import type { AxisKind } from "./model/axis";
 import { firstViolation } from "./model/failure";
 import { focusOn } from "./model/focus";
@@ -8,9 +8,10 @@ import type { Operation } from "./model/operations";
 import { parseQuery, soughtAmong } from "./model/query";
 import { requestsIn, slowestRequests, slowView } from "./model/requests";
 import { Trace } from "./model/trace";
-import { bestViews, latestView, readableRange, type NamedView } from "./model/views";
+import { bestViews, latestView, readableRange, sentenceBookmark, type NamedView } from "./model/views";
 import { abbreviate, formatTime, formatRoughDuration } from "./format";
-import { Details, titleOf } from "./ui/details";
+import { Address } from "./ui/address";
+import { Details, noteText, titleOf } from "./ui/details";
 import { find } from "./ui/dom";
 import { renderFindings } from "./ui/findings";
 import { SearchBox } from "./ui/search_box";
@@ -27,13 +28,14 @@ import { Timeline, type Scene } from "./ui/timeline";
 import { renderStatements } from "./ui/statements";
 import { StatePanel } from "./ui/states";
 import { operationAt, summaryOf } from "./ui/operations";
-import { onThemeChange, readTheme } from "./ui/theme";
+import { onThemeChange, readTheme, restoreTheme } from "./ui/theme";
 import { ViewButtons } from "./ui/views";
-import { fromFragment, toFragment, ViewStore } from "./view";
+import { ViewStore } from "./view";
 
 const gutterWidth = 76;
 
 async function main(): Promise<void> {
+  restoreTheme();
   const trace = await Trace.read((name) => document.getElementById(name)!.textContent!);
   const violation = firstViolation(trace);
   const slowest = slowestRequests(trace);
@@ -46,8 +48,7 @@ async function main(): Promise<void> {
   document.body.classList.toggle("foreign", trace.isForeign);
   renderLegend(find("#legend"), trace, readTheme()); // must come first: the lanes take the remaining height
   const timeline = new Timeline(trace, store, find<HTMLCanvasElement>("#lanes"));
-  const idOf = (row: number) => trace.row(row).id;
-  const rowOf = (id: number) => trace.rowOfId(id);
+  const address = new Address(trace, store);
 
   const select = (row: number, request?: Operation) => {
     if (row >= 0 && !request) void chooseInBatch(trace, store, row, focus.operation);
@@ -56,35 +57,41 @@ async function main(): Promise<void> {
     store.set({ cursor: trace.begin[row] });
     if (!request) timeline.reveal(trace.begin[row]);
   };
-  const jumpTo = (bookmark: Bookmark, axis = store.current.axis) => {
+  const show = (bookmark: Bookmark, axis: AxisKind) => {
     store.set({ cursor: bookmark.time, selected: bookmark.row, request: bookmark.request?.number ?? -1 });
     timeline.show(...timeline.frame(bookmark.range, axis), axis);
   };
   const showView = (view: NamedView) => {
     store.set({ expanded: view.expanded });
-    jumpTo(view, view.axis ?? bestAxis);
+    show(view, view.axis ?? bestAxis);
   };
-  const showSlow = (request: Operation) => showView(slowView(trace, request));
+  /** Back undoes such an action. It does not undo each step, pan or zoom. */
+  const undoable = <Args extends unknown[]>(action: (...args: Args) => void) => (...args: Args) => {
+    address.remember();
+    action(...args);
+  };
+  const choose = undoable(select);
+  const jumpTo = undoable((bookmark: Bookmark, axis: AxisKind = store.current.axis) => show(bookmark, axis));
+  const jumpToView = undoable(showView);
+  const showWholeRun = undoable(() => timeline.show(...timeline.fullRange(), "time"));
+  const showSlow = (request: Operation) => jumpToView(slowView(trace, request));
   const toSlow = (by: 1 | -1) => {
     const chosen = trace.operations.all[store.current.request] ?? focus.operation; // the focus changes only with the next frame
     if (slowest.length > 0) showSlow(slowest.at(Math.max(-1, slowest.indexOf(chosen) + by) % slowest.length)!);
   };
-  const jumpToViolation = () => violation && showView(views[0]);
+  const jumpToViolation = () => violation && jumpToView(views[0]);
   renderHeader(trace, jumpToViolation);
-  renderFindings(trace.header, (row) => {
-    const time = trace.begin[row];
-    jumpTo({ time, row, label: "", range: withNeighbours(trace, [time, time], 10, 16) }, bestAxis);
-  });
+  renderFindings(trace.header, (sentence) => jumpTo(sentenceBookmark(trace, sentence, 10, 16), bestAxis));
 
   const markStatement = renderStatements(trace, (bookmark) => jumpTo(bookmark, bestAxis));
-  const details = new Details(trace, { select, showSlow }, violation, slowest);
-  const searchBox = new SearchBox(trace, store, select);
+  const details = new Details(trace, { select: choose, showSlow }, violation, slowest);
+  const searchBox = new SearchBox(trace, store, choose);
   const gutter = new Gutter(find("#gutter"), trace, store);
   const overview = new Overview(trace, timeline, violation?.time ?? -1);
   const plots = new Plots(trace, gutterWidth);
   const panel = new StatePanel(trace);
   const player = new Player(store, timeline);
-  const viewButtons = new ViewButtons(views, bestAxis, timeline, showView);
+  const viewButtons = new ViewButtons(views, bestAxis, timeline, jumpToView, showWholeRun);
   const bookmarks = new BookmarkControls(find("#bookmarks"), () => store.current.cursor, jumpTo);
   const toElection = bookmarks.add("Elections", "e", elections(trace));
   const toFault = bookmarks.add("Faults", "f", faults(trace));
@@ -121,35 +128,18 @@ async function main(): Promise<void> {
     plots.drawCursor(view, timeline.width);
     panel.draw(view, timeline.theme, focus.value);
     markStatement(view.cursor);
-    saveFragment(view);
   });
 
   store.subscribe((view) => searchBox.update(view.query));
 
-  let debounceTimer = 0;
-  let lastFragment = location.hash; // the fragment last read or written
-  const saveFragment = (view: typeof store.current) => {
-    clearTimeout(debounceTimer);
-    debounceTimer = window.setTimeout(() => {
-      // A hashchange event is pending. Do not overwrite the new fragment before it is read.
-      if (location.hash !== lastFragment) return;
-      history.replaceState(null, "", toFragment(view, idOf));
-      lastFragment = location.hash;
-    }, 120);
-  };
-  const loadFragment = () => {
-    lastFragment = location.hash;
-    const patch = fromFragment(location.hash, rowOf);
-    store.set(patch);
-    // A link rounds the cursor, which could put it at another event of the same instant.
-    const { selected, cursor } = store.current;
-    if (selected >= 0 && Math.abs(trace.begin[selected] - cursor) < 1) store.set({ cursor: trace.begin[selected] });
+  const loadAddress = () => {
+    const view = address.read();
+    if (!view) return showView(location.hash === "#latest" ? latestView(trace) : views[0]);
+    store.set(view);
     timeline.show(store.current.from, store.current.to);
   };
-  if (location.hash === "#latest") showView(latestView(trace));
-  else if (location.hash.length > 1) loadFragment();
-  else showView(views[0]);
-  addEventListener("hashchange", loadFragment);
+  loadAddress();
+  addEventListener("hashchange", loadAddress);
 
   find("#zoom-in").addEventListener("click", () => timeline.zoomBy(2));
   find("#zoom-out").addEventListener("click", () => timeline.zoomBy(0.5));
@@ -159,25 +149,24 @@ async function main(): Promise<void> {
     timeline.show(...readableRange(trace, centre, [from, to]));
   });
 
-  // The address lags behind the view, and stands still during playback.
-  const copyLink = () => void copy(new URL(toFragment(store.current, idOf), location.href).href, find("#link"));
+  const copyLink = () => void copy(address.link(), find("#link"));
   find("#link").addEventListener("click", copyLink);
 
-  listenToPointer(trace, store, timeline, select, () => scene);
+  listenToPointer(trace, store, timeline, choose, () => scene);
   const stepBy = (by: 1 | -1) => {
     const { selected, cursor } = store.current;
     const row = selected >= 0 ? selected + by : by > 0 ? trace.rowAt(cursor) + 1 : trace.rowAt(cursor);
     if (row >= 0 && row < trace.count) select(row);
   };
-  const toCause = () => store.current.selected >= 0 && trace.causes[store.current.selected] >= 0 && select(trace.causes[store.current.selected]);
-  const toEffect = () => store.current.selected >= 0 && trace.effectsOf(store.current.selected).length > 0 && select(trace.effectsOf(store.current.selected)[0]);
+  const toCause = () => store.current.selected >= 0 && trace.causes[store.current.selected] >= 0 && choose(trace.causes[store.current.selected]);
+  const toEffect = () => store.current.selected >= 0 && trace.effectsOf(store.current.selected).length > 0 && choose(trace.effectsOf(store.current.selected)[0]);
   const help = find<HTMLDialogElement>("#help");
   const keys: Shortcut[] = [
     { keys: ["ArrowRight", "ArrowLeft"], label: "next and previous event", action: (e) => stepBy(e.key === "ArrowRight" ? 1 : -1) },
     { keys: ["ArrowUp", "ArrowDown"], label: "go to cause, go to first effect", action: (e) => void (e.key === "ArrowUp" ? toCause() : toEffect()) },
     { keys: ["Shift+ArrowLeft", "Shift+ArrowRight"], label: "pan left, pan right", action: (e) => timeline.panBy(e.key === "ArrowRight" ? 0.25 : -0.25) },
     { keys: ["+", "-"], label: "zoom in, zoom out", action: (e) => timeline.zoomBy(e.key === "+" ? 2 : 0.5) },
-    { keys: ["0"], label: "show the whole run", action: () => timeline.show(...timeline.fullRange(), "time") },
+    { keys: ["0"], label: "show the whole run", action: () => showWholeRun() },
     { keys: ["o"], label: "axis by time, or by the order of events", action: () => showAxis(store.current.axis === "time" ? "events" : "time") },
     { keys: [" "], label: "play, pause", action: () => player.toggle() },
     { keys: ["<", ">"], label: "slower, faster", action: (e) => player.changeSpeed(e.key === ">" ? 1 : -1) },
@@ -225,7 +214,7 @@ function listenToPointer(trace: Trace, store: ViewStore, timeline: Timeline, sel
     const operation = operationAt(scene, x, y);
     if (operation) return { row: trace.operations.firstRowOf(operation), operation, label: `${summaryOf(operation, 12)} from ${operation.client}` };
     const row = rowAt(scene, x, y);
-    return { row, label: row < 0 ? "" : abbreviate(trace.noteOf(row), 100) || titleOf(trace.row(row)) };
+    return { row, label: row < 0 ? "" : abbreviate(noteText(trace, row), 100) || titleOf(trace.row(row)) };
   };
   canvas.addEventListener("click", (event) => {
     const { row, operation } = hitTest(event);

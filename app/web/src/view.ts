@@ -78,7 +78,7 @@ export function toFragment(view: View, idOfRow: (row: number) => number): string
   return `#${params.toString()}`;
 }
 
-/** Missing parameters and invalid times are ignored. */
+/** Missing and invalid times are ignored. What a link does not select, expand or search for is cleared. */
 export function fromFragment(fragment: string, rowOfId: (id: number) => number): Partial<View> {
   const params = new URLSearchParams(fragment.replace(/^#/, ""));
   const patch: Partial<View> = {};
@@ -89,9 +89,9 @@ export function fromFragment(fragment: string, rowOfId: (id: number) => number):
   const [from, to, at] = [time("from"), time("to"), time("at")];
   if (from !== undefined && to !== undefined && to > from) Object.assign(patch, { from, to, axis: params.get("axis") === "events" ? "events" : "time" });
   if (at !== undefined) patch.cursor = at;
-  if (params.has("event")) patch.selected = rowOfId(Number(params.get("event")));
-  if (params.has("event")) patch.request = /^\d+$/.test(params.get("request") ?? "") ? Number(params.get("request")) : -1;
-  if (params.has("expanded")) patch.expanded = new Set(params.get("expanded")!.split(".").filter(Boolean).map(Number));
-  if (params.has("find")) patch.query = params.get("find")!;
+  patch.selected = params.has("event") ? rowOfId(Number(params.get("event"))) : -1;
+  patch.request = patch.selected >= 0 && /^\d+$/.test(params.get("request") ?? "") ? Number(params.get("request")) : -1;
+  patch.expanded = new Set(params.get("expanded")?.split(".").filter(Boolean).map(Number));
+  patch.query = params.get("find") ?? "";
   return patch;
 }

@@ -7,7 +7,7 @@ import type { Browser, Page } from "playwright-core";
 import { shortNames } from "../src/format";
 import { isInSight, labelsOf, openBrowser, openPage, press, showView, text, viewUrl, waitForRender } from "./browser";
 import { ForeignRun } from "./foreign_run";
-import { recordedReport, runScenario, temporaryFile, writeReport, type Report } from "./reports";
+import { modelOf, recordedReport, runScenario, temporaryFile, writeReport, type Report } from "./reports";
 
 const size = { width: 1280, height: 800 };
 let browser: Browser;
@@ -93,6 +93,54 @@ test("a search shows its own request of a batch, and takes whole names and colon
     }
     for (const [query, count] of [["mid:x-4", 3], ["mid:X-4", 3], ["mid:x-", 81], ["key:user:1", 2], ["client:c001", 81], ["colour:red", 0], ["(", 0]] as const) assert.equal(await search(page, query), count, query);
   }));
+
+test("clients that use the same MID each have their own request", () => {
+  const at = (ms: number, to: string, type: string, content: object) => ({ event: "message", replica: "0000", from: "network", to, type, sent: ms * 1e6, begin: ms * 1e6, end: ms * 1e6, content });
+  const records = [1, 2, 3].flatMap((n) => {
+    const request = { id: { client: `C00${n}`, MID: "1" }, command: ["SET", `key-${n}`, "v"] };
+    const sending = { event: "network", at: 10 * n * 1e6, from: `C00${n}`, to: "0000", outcome: "sent", type: "put", MID: "1", key: `key-${n}` };
+    return [sending, at(10 * n + 1, "router", "client_request", request), at(10 * n + 2, "raft", "propose", { requests: [request] })];
+  });
+  return inspect(writeReport("shared-mids", {}, records).url, async (page) => {
+    for (const match of [1, 2, 3]) {
+      assert.equal(await search(page, "key:key-2"), 3);
+      assert.deepEqual([await field(page, "command"), await field(page, "client")], ["SET key-2", "C002"], `match ${match}`);
+    }
+  });
+});
+
+test("the caption of a failover gives the election's own reason, and not an earlier fault", () => {
+  const drill = temporaryFile("handover.txt", "start 5 replicas\nelect 1\nrun 500 ms\ncrash 5\nrun 2 s\ntransfer from 1 to 2\nrun 500 ms\n");
+  return inspect(recordedReport("handover", `troupe-sim drill ${drill} --trace`).url, async (page) => {
+    assert.equal(await text(page, "#caption"), "2 is leader at term 2: the leader 1 gave up, because it was asked to hand over to 2");
+  });
+});
+
+test("the header counts requests, and not their retries", () =>
+  inspect(killed.url, async (page) => {
+    const attempts = killed.records.filter((r) => r.type === "put" && r.from.startsWith("C"));
+    const { operations } = await modelOf(killed);
+    assert.ok(new Set(attempts.map((r) => r.MID)).size > operations.all.filter((op) => op.kind === "SET").length, "some are retried");
+    assert.ok((await text(page, "#verdict")).endsWith(` ${operations.all.length} requests linearizable`));
+  }));
+
+test("a reply that may be in a missing file is not drawn as no result, and the log says what it lacks", () => {
+  const at = (ms: number, to: string, type: string, fields: object) => ({ event: "message", replica: "0000", from: "router", to, type, sent: ms * 1e6, begin: ms * 1e6, end: ms * 1e6, content: {}, ...fields });
+  const { url } = writeReport("stalled", { mode: "real", replica: "0000", members: ["0000", "0001"] }, [
+    at(1, "raft", "flush", { raft: { role: "leader", term: 1, last_index: 2 } }),
+    at(2, "router", "client_request", { content: { id: { client: "C001", MID: "1" }, command: ["SET", "k", "v"] } }),
+    at(3, "raft", "flush", { raft: { last_index: 3 } }),
+    at(4, "log_store", "write", { content: { update: { entries: [{ term: 1, index: 3 }] } } }),
+    at(5, "raft", "flush", { raft: { last_index: 6 } }),
+    { event: "end", at: 9e6 },
+  ]);
+  return inspect(viewUrl(url, 0.008), async (page) => {
+    const legend = await page.locator("#legend span").allTextContents();
+    assert.deepEqual(["reply not in the trace", "no result"].map((item) => legend.includes(item)), [true, false]);
+    assert.equal(await text(page, "#matrix-range"), "entries 1 to 6 of 6");
+    assert.equal(await text(page, "#log-gaps"), "?: written before the trace began. Dashed: not yet written to the disk.");
+  });
+});
 
 test("a search finds decisions by the names of their acts and reasons", () =>
   inspect(killed.url, async (page) => {

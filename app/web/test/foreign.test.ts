@@ -6,10 +6,9 @@ import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { DeliveryOutcome } from "../src/model/arrows";
 import { Outcome } from "../src/model/operations";
-import { Trace } from "../src/model/trace";
 import { countPixels, goTo, isInSight, labelsOf, laptop, openBrowser, openPage, press, showView, stateOf, text, viewUrl, waitForRender } from "./browser";
 import { ForeignRun } from "./foreign_run";
-import { pageOfFailure, type Report } from "./reports";
+import { modelOf, pageOfFailure, type Report } from "./reports";
 
 let browser: Browser;
 let lostWrite: Report;
@@ -32,11 +31,6 @@ function runThatLosesAWrite(): Report {
   const reply = run.call(2050, "C001", "0002", { type: "get", key: "colour" }, { type: "ok", leader: "0002", value: "OLDRED" });
   run.note(2051, "violation", "0002", 'wrong value: the get of colour returned "OLDRED" instead of "NEWBLUE"', reply);
   return run.report("lost-write", 4100);
-}
-
-function modelOf(report: Pick<Report, "url">): Promise<Trace> {
-  const html = readFileSync(new URL(report.url), "utf8");
-  return Trace.read((name) => new RegExp(`id="${name}">([^<]*)<`).exec(html)![1]);
 }
 
 /** Opens a page at the size of a laptop, and checks that it raises no error. */
@@ -89,6 +83,35 @@ test("the page of a finding opens on its evidence, and has the source lines", ()
     assert.ok(panel.height > 200 && message.y < laptop.height - 80, "the message has room");
     assert.ok((await page.locator('select[aria-label="Faults"] option').count()) > 1, "the script's faults are known");
   });
+});
+
+test("a click on a sentence about an arrival shows the value at its receiver", async () => {
+  const url = pageOfFailure("docs/examples/flaky/replica.py", "diagnose --replica ./mine --seed 1 --only conflicting-follower");
+  await inspect({ url }, async (page) => {
+    const sentence = page.locator("#rules a", { hasText: "gets it from" }).first();
+    const [, time, receiver] = /^(\S+ s) +(\d{4}) gets it/.exec((await sentence.textContent())!)!;
+    await sentence.click();
+    await waitForRender(page);
+    assert.deepEqual([await text(page, "#cursor-time"), (await stateOf(page, receiver))[2]], [time, time]);
+  });
+});
+
+test("the page of a diagnosis lists each run that it counts as failed", async () => {
+  const index = new URL("index.html", pageOfFailure("test/app/replicas/variant.py", "diagnose --replica ./two-crashes --seed 1 --only simple-1,calibration"));
+  const { page } = await openPage(browser, index.href);
+  const failed = Number(/and (\d+) of \d+ other run/.exec(await text(page, "h1 + p"))![1]);
+  assert.deepEqual([await page.locator("#other-runs td:first-child").count(), failed > 0], [failed, true]);
+  await page.close();
+});
+
+test("the page that shows a run's advice also has the rules that the run has broken", async () => {
+  const last = pageOfFailure("test/app/replicas/variant.py", "diagnose --replica ./ack-before-majority+fails-while-leaderless --seed 1 --only calibration,advanced-3");
+  const [index, url] = ["index.html", "diagnosis-advanced-3.html"].map((name) => new URL(name, last));
+  assert.match(readFileSync(index, "utf8"), /ack-before-majority.*?from calibration\..*?reached it in advanced-3/s);
+  const { verdict, findings } = (await modelOf({ url: url.href })).header;
+  assert.match(verdict.summary, /^broken rule: .*ack-before-majority/);
+  assert.deepEqual(verdict.rows, [findings[0].row]);
+  for (const rule of ["ack-before-majority", "fails-while-leaderless"]) assert.ok(findings.some(({ text }) => text.startsWith(rule)), rule);
 });
 
 test("mere advice is no broken rule, and a failed run's figures have no tiers", async () => {

@@ -86,8 +86,6 @@ test("the state at a row reflects the latest change, and a restart resets it", a
   assert.equal(trace.states.at(0, 4).leaseUntil, 0);
   assert.deepEqual(at(5), ["unknown", 0, 0], "the state is unknown after a restart");
   assert.deepEqual(at(6), ["follower", 2, 0]);
-  assert.equal(trace.states.leaderAt(3), 0);
-  assert.equal(trace.states.leaderAt(4), -1);
   const bands = trace.states.bands[0].map((b) => [b.role, b.term, b.from / ms, b.to / ms]);
   assert.deepEqual(bands, [["unknown", 0, 0, 1], ["follower", 1, 1, 2], ["leader", 2, 2, 4], ["down", 2, 4, 6], ["unknown", 0, 6, 7]]);
 });
@@ -155,11 +153,12 @@ test("partitions, crashes, pauses and chaos faults become intervals", async () =
     note(4, "start", "", "0001"), note(5, "pause", "", "0002"), note(6, "fault", "f3 at 0.2 s for 0.1 s: partition 0001"),
     note(7, "fault", "f4 at 0.2 s for 0.1 s: drop 6.5 % on links from 0000"), note(8, "resume", "", "0002"),
     note(9, "fault", "f3 ends"), note(10, "fault", "leader is 0000, according to 0000"), note(11, "end", ""),
-  ]);
+  ], { pauses: [[2, 4, 7]] });
   const all = trace.faults.map((s) => [s.kind, s.from, s.to, s.replicas.join()]);
   assert.deepEqual(all, [
-    ["partition", 1, 3, "0,2"], ["kill", 2, 4, "1"], ["pause", 5, 8, "2"], ["partition", 6, 9, "1"], ["other", 7, 11, "0"],
+    ["partition", 1, 3, "1"], ["kill", 2, 4, "1"], ["pause", 5, 8, "2"], ["partition", 6, 9, "1"], ["other", 7, 11, "0"],
   ]);
+  assert.equal(trace.faults[0].label, "partition: 0001 cut off from 0000 0002");
 });
 
 test("faults of the links last until they end, or until all faults end", async () => {
@@ -175,19 +174,18 @@ test("crashes of real processes are derived from the simulator's notes", async (
   ]);
   assert.deepEqual(trace.faults.map((s) => [s.kind, s.from, s.to, s.replicas.join()]), [["kill", 2, 3, "1"]]);
   assert.equal(trace.states.at(1, 1).role, "down");
-  assert.equal(trace.states.leaderAt(2), -1);
 });
 
 test("election bookmarks include won and failed elections", async () => {
   const state = (at: number, replica: string, role: string, term: number) => ({ at, replica, to: "raft", type: "raft_tick", state: { role, term } });
   const trace = await buildTrace([
     state(1, "0000", "follower", 0), state(2, "0000", "candidate", 1), state(3, "0000", "candidate", 2), state(4, "0000", "leader", 2), state(5, "0001", "follower", 2),
-  ]);
+  ], { leaders: [[0, 2, 3, -1]] });
   assert.deepEqual(elections(trace).map((m) => [m.time, m.label]), [[2, "0000 failed election at term 1"], [4, "0000 is leader at term 2"]]);
 });
 
 test("a query combines words and fields, and takes an unknown field for a word", async () => {
-  assert.deepEqual(parseQuery(" type:vote_request term:3 Lost "), { words: ["lost"], type: "vote_request", term: "3" });
+  assert.deepEqual(parseQuery(" type:vote_request term:3 Lost "), { words: ["Lost"], type: "vote_request", term: "3" });
   assert.deepEqual(parseQuery("user:1 key:user:2"), { words: ["user:1"], key: "user:2" });
   const trace = await buildTrace([
     { at: 1, replica: "0000", to: "raft", type: "received", inner: "vote_request" }, network(2, "0000", "0001", "lost"), { at: 3, replica: "0001", to: "raft", type: "raft_tick" },
@@ -221,5 +219,5 @@ test("a view round-trips through the URL fragment", () => {
   const view = { axis: "events" as const, from: 1.5e9, to: 2.25e9, cursor: 2e9 + 123, selected: 4, request: 7, expanded: new Set([2, 0]), query: "term:3 a&b" };
   const restored = fromFragment(toFragment(view, (row) => row + 100), (id) => id - 100);
   assert.deepEqual(restored, { ...view, expanded: new Set([0, 2]) });
-  assert.deepEqual(fromFragment("#from=x&to=3", () => -1), {}, "invalid parameters are ignored");
+  assert.deepEqual(fromFragment("#from=x&to=3", () => -1), { selected: -1, request: -1, expanded: new Set(), query: "" }, "invalid parameters are ignored");
 });

@@ -4,6 +4,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
+import { Trace } from "../src/model/trace";
 
 export const programs = resolve(process.env.TROUPE_BIN ?? "../../build/release/bin");
 const folder = join(tmpdir(), `troupe-page-${process.getuid!()}`);
@@ -31,6 +32,12 @@ function makeReport(trace: string): Report {
   run("troupe-trace", "html", trace, "-o", page);
   const lines = readFileSync(trace, "utf8").trim().split("\n").slice(1);
   return { url: `file://${page}`, trace, records: lines.map((line) => JSON.parse(line)) };
+}
+
+/** Reads a page as the viewer does. */
+export function modelOf(report: Pick<Report, "url">): Promise<Trace> {
+  const html = readFileSync(new URL(report.url), "utf8");
+  return Trace.read((name) => new RegExp(`id="${name}">([^<]*)<`).exec(html)![1]);
 }
 
 export function runScenario(scenario: string, seed: number): Report {

@@ -83,3 +83,12 @@ test("keys and clients may have quotes, backslashes and letters beyond ASCII", a
   assert.deepEqual(await find("größe-été"), [2]);
   assert.deepEqual(await find("КЛЮЧ"), [3]);
 });
+
+test("a value is found as its user has written it, also if it is JSON or has a dotted capital I", async () => {
+  const values = ['{"name":"Ann","path":"C:\\dir"}', "İzmir", "plain"];
+  const records = values.map((value, i) => ({ event: "message", replica: "0000", from: "router", to: "raft", type: "propose", sent: i, begin: i, end: i, content: { command: ["SET", "k", value] } }));
+  const { find } = await open(writeReport("quoted-values", {}, records));
+  for (const [row, value] of values.entries()) assert.deepEqual(await find(value), [row], value);
+  for (const query of ['"name":"ann"', "c:\\dir"]) assert.deepEqual(await find(query), [0], query);
+  assert.deepEqual(await find('"name":"bob"'), []);
+});

@@ -174,7 +174,7 @@ for (const [name, source] of Object.entries(sources))
       await checkDeadLeader(reading);
     }
     assert.match(shell(`troupe-check trace ${reading.files}`, [source.isIncomplete ? 2 : 0]), /no Raft invariant violated/);
-    assert.match(reading.page.header.verdict.summary, source.isIncomplete ? /not checked/ : /operations linearizable/);
+    assert.match(reading.page.header.verdict.summary, source.isIncomplete ? /not checked/ : /requests linearizable/);
     if (!source.isIncomplete) shell("troupe-check history history");
   });
 

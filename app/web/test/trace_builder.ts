@@ -23,7 +23,13 @@ export interface TestRow {
 
 const replicas = ["0000", "0001", "0002"];
 
-export function buildTrace(rows: TestRow[]): Promise<Trace> {
+/** What the C++ reading would have found, by rows. -1 stands for the end of the run. */
+export interface Facts {
+  leaders?: [replica: number, term: number, first: number, last: number][];
+  pauses?: [replica: number, first: number, last: number][];
+}
+
+export function buildTrace(rows: TestRow[], { leaders = [], pauses = [] }: Facts = {}): Promise<Trace> {
   const strings = [""];
   const text = (s = "") => {
     if (!strings.includes(s)) strings.push(s);
@@ -60,11 +66,14 @@ export function buildTrace(rows: TestRow[]): Promise<Trace> {
   add("applied_row", applied.map((a) => a.row));
   add("applied_replica", applied.map((a) => replica(a.r.replica)));
   add("applied_index", applied.map((a) => a.r.applied!));
+  ["replica", "term", "first", "last", "inherited", "inferred", "reason"].forEach((name, i) => add(`leader_${name}`, leaders.map((period) => period[i] ?? 0), name === "term"));
+  ["replica", "first", "last"].forEach((name, i) => add(`pause_${name}`, pauses.map((pause) => pause[i])));
+  for (const name of ["row", "leader", "rival", "outage"]) add(`change_${name}`, []);
   for (const name of ["client", "kind", "key", "fields", "value", "expected", "result", "linearization_row", "index", "outcome", "highlight", "sendings", "untraced"]) add(`op_${name}`, []);
   for (const name of ["call", "done", "linearization_time"]) add(`op_${name}`, [], true);
   for (const name of ["attempt_operation", "attempt_row", "attempt_step", "mid_operation", "mid_text", "key_operation", "key_text", "carried_row", "carried_value"]) add(name, []);
   const header = JSON.stringify({
-    format: 1, files: [], replicas, names: {}, is_foreign: false, facts: [], findings: [], source: "", grades: [], strings, zero_ns: 0, records_per_chunk: 100, chunks: 1,
+    format: 1, files: [], warnings: [], replicas, names: {}, is_foreign: false, facts: [], findings: [], source: "", grades: [], strings, zero_ns: 0, records_per_chunk: 100, chunks: 1,
     columns: columns.map(([name, wide, values]) => ({ name, wide, count: values.length })),
     verdict: { state: "ok", summary: "", rows: [] },
   });

@@ -43,7 +43,7 @@ test("a report is self-contained and shows the run summary and the verdict", asy
   const events = killed.records.length.toLocaleString("en").replaceAll(",", " ");
   assert.equal(await text(page, "#summary"), `5 replicas · seed 7 · virtual time · ${seconds} s · ${events} events`);
   assert.equal(await text(page, "#command"), "troupe-sim crash-4 --seed 7");
-  assert.match(await text(page, "#verdict"), /no Raft invariant violated, \d+ operations linearizable/);
+  assert.match(await text(page, "#verdict"), /no Raft invariant violated, \d+ requests linearizable/);
   assert.deepEqual(errors, []);
   assert.deepEqual(requests.filter((url) => !/^(file|data|blob):/.test(url)), [], "no network requests");
   await page.close();
@@ -53,7 +53,7 @@ test("a report opens on the first election after a fault, with its arrows", asyn
   for (const report of [killed, partitioned]) {
     const { page } = await openPage(browser, report.url);
     assert.equal(await text(page, "#views [aria-pressed=true]"), "Failover");
-    assert.match(await text(page, "#caption"), /is leader at term 2 \(last fault: (\d+ killed|part_hard .*)\)$/);
+    assert.match(await text(page, "#caption"), /is leader at term 2: the leader \d+ (had crashed|was cut off by a partition)$/);
     assert.equal(await page.isVisible("#too-many"), false);
     assert.ok((await countCrosses(page, "error")) >= 2, "the vote requests to the old leader are lost");
     await page.close();
@@ -71,7 +71,7 @@ test("a report opens on its violation, or else on the first election if it has n
 
 test("buttons lead to the best views, and from the whole run back to the arrows", async () => {
   const { page } = await openPage(browser, killed.url);
-  for (const [name, caption] of [["First election", /term 1$/], ["A write", /SET/], ["A read", /GET/], ["Whole run", /^$/]] as const) {
+  for (const [name, caption] of [["First election", /term 1: it campaigned because/], ["A write", /SET/], ["A read", /GET/], ["Whole run", /^$/]] as const) {
     await showView(page, name);
     assert.equal(await text(page, "#views [aria-pressed=true]"), name);
     assert.match(await text(page, "#caption"), caption);
@@ -322,7 +322,7 @@ test("a partition shows its sides, the new leader and the lost messages", async 
   assert.deepEqual(roles.get(second.replica)!.slice(0, 2), ["L leader", "2"]);
   assert.equal(await text(page, "#leader"), `${second.replica} is leader at term 2`);
   const options = await page.locator('select[aria-label="Faults"] option').allTextContents();
-  assert.ok(options.some((o) => o.includes("part_hard")), options.join());
+  assert.ok(options.some((o) => /partition: \d+ \d+ cut off from \d+ \d+ \d+$/.test(o) && o.split("from")[1].includes(second.replica)), options.join());
   assert.ok((await countPixels(page, "warn")) > 50, "the sides are labelled");
   const lost = partitioned.records.filter((r) => ["lost", "partitioned"].includes(r.outcome) && r.from === "0004");
   await goTo(page, viewUrl(partitioned.url, secondsOf(lost[0]) - 0.001, 0.02));

@@ -2,7 +2,7 @@
 
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -100,6 +100,19 @@ export class Cluster {
   private startMember(n: number, listed: number): Promise<ServerProcess> {
     const list = names.slice(0, listed).map((name, i) => `${name}=127.0.0.1:${this.peerPorts[i]}`);
     return startServer(this.directory, names[n], ["--peer-port", String(this.peerPorts[n]), "--initial-cluster", list.join(), ...this.peerOptions]);
+  }
+
+  /** Waits for the trace file of each running node, and returns them by its name. */
+  async traceFiles(): Promise<Map<string, string>> {
+    const files = new Map<string, string>();
+    const deadline = Date.now() + 60_000;
+    for (const { name } of this.servers.filter(({ process }) => process.signalCode === null))
+      for (; !files.has(name); await sleep(50)) {
+        if (Date.now() > deadline) throw new Error(`${name} has written no trace`);
+        const paths = readdirSync(join(this.directory, name)).filter((file) => /^trace-.*\.jsonl$/.test(file)).map((file) => join(this.directory, name, file));
+        for (const path of paths) if (readFileSync(path, "utf8").includes('"event":"end"')) files.set(name, path);
+      }
+    return files;
   }
 
   kill(name: string): void {

@@ -206,7 +206,7 @@ class walk {
     };
     for (const auto* const replica : replicas)
       if (replica)
-        for (const auto pause : replica->pauses)
+        for (const interval& pause : replica->pauses)
           consider(pause, {"paused", "{} was paused, or got no CPU", replica->name});
     const bool is_idle = why.stage == "timer" || why.stage == "retry" || why == later_request ||
                          why == unexplained || why.pattern == late_wake_up;

@@ -28,6 +28,8 @@ class delay_finder {
   std::vector<delay> explain(const request& asked, std::size_t max_texts = SIZE_MAX) const;
   /// The same for the causes of any record, back to a time in ns.
   std::vector<delay> explain(const trace_record& last, std::int64_t since) const;
+  /// The pauses and elections to which it charges time.
+  const outages& known() const { return outages_; }
 
  private:
   const timeline& run_;

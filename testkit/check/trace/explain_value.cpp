@@ -237,6 +237,7 @@ class value_explainer : private value_evidence {
     const auto& first = *conflicting.front();
     add(*first.record, fmt::format("From {}, {} received values of term {} from {} that {} did not have.",
                                    at(first.received), answerer, *first.term, first.record->from, ack->from));
+    facts_.back().second.is_at_arrival = true;
   }
 
   void tell_answer() {

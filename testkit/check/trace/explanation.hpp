@@ -12,7 +12,8 @@ namespace troupe::trace {
 /// One sentence of an explanation.
 struct fact {
   std::string text;
-  std::uint64_t event = 0; ///< the record that shows it; 0 if no single one does
+  std::uint64_t event = 0;    ///< the record that shows it; 0 if no single one does
+  bool is_at_arrival = false; ///< it is about the arrival of that message, and not about its sending
 };
 
 /// Says in a few sentences what led to the first violation, in the order of time. Returns

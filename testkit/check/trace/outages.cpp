@@ -17,23 +17,38 @@ namespace {
 /// A node handles a `health_tick` at this interval. One that is so much later shows a pause.
 constexpr std::int64_t tick_interval_ns = 200'000'000, max_tick_lateness_ns = 100'000'000;
 
-/// A real process cannot record that it is paused. The pause is the longest silence before a tick that is
-/// late.
-void infer_pauses(replica_activity& node) {
+/// When this timer was due, or nullopt if the record is no timer that shows a pause.
+/// @param previous  the timer before it; may be null
+std::optional<std::int64_t> due_time(const trace_record& tick, const trace_record* previous,
+                                     const timeline& run) {
+  if (tick.type == "health_tick")
+    return previous && previous->file == tick.file ? std::optional(previous->begin + tick_interval_ns)
+                                                   : std::nullopt;
+  const auto deadline = static_cast<std::int64_t>(parse(tick.content)["deadline"].number());
+  return deadline > run.files().at(tick.file).start_time ? std::optional(deadline) : std::nullopt;
+}
+
+/// A real process cannot record that it is paused. The pause is the longest silence before a timer that is
+/// late. It looks only at actors whose thread does not run the state machine.
+void infer_pauses(replica_activity& process, const timeline& run) {
+  const bool is_server = process.handled.contains("peer_network");
   std::vector<const trace_record*> records;
-  std::ranges::merge(node.handled_by("network"), node.handled_by("supervisor"), std::back_inserter(records),
-                     {}, &trace_record::begin, &trace_record::begin);
+  std::ranges::merge(process.handled_by(is_server ? "peer_network" : "network"),
+                     process.handled_by(is_server ? "raft" : "supervisor"), std::back_inserter(records), {},
+                     &trace_record::begin, &trace_record::begin);
   const trace_record *tick = nullptr, *previous = nullptr;
-  interval longest;
+  pause_span longest;
   for (const auto* const record : records) {
-    if (previous && record->begin - previous->begin > longest.to - longest.from)
-      longest = {previous->begin, record->begin};
+    if (previous && previous->file == record->file &&
+        record->begin - previous->begin > longest.to - longest.from)
+      longest = {{previous->begin, record->begin}, previous, record};
     previous = record;
-    if (record->type != "health_tick")
+    if (record->type != (is_server ? "raft_tick" : "health_tick"))
       continue;
-    if (tick && tick->file == record->file &&
-        record->begin - tick->begin > tick_interval_ns + max_tick_lateness_ns)
-      node.pauses.push_back(longest);
+    // Several of a server's timers can be late after one pause.
+    if (longest.to - longest.from > (is_server ? max_tick_lateness_ns : 0))
+      if (const auto due = due_time(*record, tick, run); due && record->begin - *due > max_tick_lateness_ns)
+        process.pauses.push_back(longest);
     tick = record;
     longest = {};
   }
@@ -84,9 +99,11 @@ std::optional<cut_links> cuts_after(std::string_view fault, const std::vector<st
 }
 
 /// Returns the last of them that overlaps the span, or null.
-const interval* find_overlap(const std::vector<interval>& all, interval span) {
-  const auto found = std::find_if(all.rbegin(), all.rend(),
-                                  [&](interval own) { return own.from < span.to && own.to > span.from; });
+template <class Interval>
+const interval* find_overlap(const std::vector<Interval>& all, interval span) {
+  const auto found = std::find_if(all.rbegin(), all.rend(), [&](const interval& own) {
+    return own.from < span.to && own.to > span.from;
+  });
   return found == all.rend() ? nullptr : &*found;
 }
 
@@ -130,12 +147,12 @@ class outages::election_finder {
         endings_.clear();
       } else if (made.what == raft::act::hands_over ||
                  (made.what == raft::act::steps_down && !endings_.contains(replica))) {
-        endings_[replica] = {"gave up, because " + reason_of(record, made), record.begin, &record};
+        endings_[replica] = {"gave up, because " + run_.reason_of(record, made), record.begin, &record};
         leader_ = leader_.empty() ? replica : leader_;
       } else if (made.what == raft::act::follows) {
         campaigns_.erase(replica);
       } else if (made.what != raft::act::steps_down && changes_leadership(made.what)) {
-        campaigns_.try_emplace(replica, campaign{reason_of(record, made), record.begin, made.why.other});
+        campaigns_.try_emplace(replica, campaign{run_.reason_of(record, made), record.begin, made.why.other});
       }
   }
 
@@ -151,12 +168,8 @@ class outages::election_finder {
     const trace_record* resignation = nullptr;
   };
 
-  std::string reason_of(const trace_record& record, const raft::decision& made) const {
-    return describe_reason(made, parse_replica_id(record.replica).value_or(no_replica),
-                           [this](replica_id id) { return std::string(run_.name_of(to_string(id))); });
-  }
-
   void note_end(const trace_record& record) {
+    campaigns_.erase(record.replica.str());
     endings_.try_emplace(record.replica.str(), ending{"", record.sent}).first->second.text =
         record.event == "crash"      ? "had crashed"
         : record.event == "exit"     ? "had exited"
@@ -188,11 +201,15 @@ class outages::election_finder {
     const auto own = found == campaigns_.end() ? campaign{"", won.begin} : found->second;
     const auto predecessor = own.missed_leader == no_replica ? leader_ : to_string(own.missed_leader);
     const auto text = fmt::format("the election of {}", run_.name_of(won.replica));
-    if (const auto end = find_end(predecessor, {own.began_at, won.begin}))
-      return {&won, end->at, fmt::format("{}: the leader {} {}", text, run_.name_of(predecessor), end->text),
-              end->resignation};
-    return {&won, predecessor.empty() ? INT64_MIN : own.began_at,
-            own.reason.empty() ? text : fmt::format("{}, which campaigned because {}", text, own.reason)};
+    if (const auto end = find_end(predecessor, {own.began_at, won.begin})) {
+      const auto reason = fmt::format("the leader {} {}", run_.name_of(predecessor), end->text);
+      return {&won, end->at, fmt::format("{}: {}", text, reason), reason, own.reason, end->resignation};
+    }
+    const auto since = predecessor.empty() ? INT64_MIN : own.began_at;
+    if (own.reason.empty())
+      return {&won, since, text};
+    return {&won, since, fmt::format("{}, which campaigned because {}", text, own.reason),
+            "it campaigned because " + own.reason, own.reason};
   }
 
   outages& run_;
@@ -232,7 +249,7 @@ outages::outages(const timeline& run) {
       if (!std::ranges::is_sorted(records, {}, &trace_record::begin))
         std::ranges::stable_sort(records, {}, &trace_record::begin);
     if (replica.is_real)
-      infer_pauses(replica);
+      infer_pauses(replica, run);
   }
   election_finder finder(*this);
   for (const auto* const record : leadership)
@@ -254,16 +271,21 @@ std::string_view outages::name_of(std::string_view id) const {
   return replica ? replica->name : parse_replica_id(id) ? id : "an unknown party";
 }
 
+std::string outages::reason_of(const trace_record& record, const raft::decision& made) const {
+  return describe_reason(made, parse_replica_id(record.replica).value_or(no_replica),
+                         [this](replica_id id) { return std::string(name_of(to_string(id))); });
+}
+
 void outages::find_recorded_pauses(const std::vector<const trace_record*>& notes) {
   for (const auto* const note : notes) {
-    if (note->event != "pause" && note->event != "resume" && note->event != "crash")
+    if (note->event != "pause" && note->event != "resume" && note->event != "start" && !note->ends_role())
       continue;
     auto& pauses = add(note->replica).pauses;
     const bool is_paused = !pauses.empty() && pauses.back().to == INT64_MAX;
     if (note->event == "pause" && !is_paused)
-      pauses.push_back({note->begin, INT64_MAX});
+      pauses.push_back({{note->begin, INT64_MAX}, note});
     else if (note->event != "pause" && is_paused)
-      pauses.back().to = note->begin;
+      pauses.back() = {{pauses.back().from, note->begin}, pauses.back().first, note};
   }
 }
 

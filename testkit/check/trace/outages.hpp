@@ -13,11 +13,17 @@ struct interval {
   std::int64_t from = 0, to = 0;
 };
 
+/// A time in which a process did not run.
+struct pause_span : interval {
+  const trace_record* first = nullptr; ///< the record at `from`
+  const trace_record* last = nullptr;  ///< the one at `to`; null if the pause lasts to the end
+};
+
 struct replica_activity {
   std::string name; ///< printable
   /// The messages of each actor, in the order of their beginnings.
   std::map<std::string, std::vector<const trace_record*>, std::less<>> handled = {};
-  std::vector<interval> pauses = {};
+  std::vector<pause_span> pauses = {};
   std::vector<interval> isolations = {}; ///< a partition has cut it off from a majority
   bool is_real = false;                  ///< it is a process on real time, which cannot record a pause
 
@@ -32,7 +38,9 @@ struct replica_activity {
 struct election {
   const trace_record* won = nullptr;
   std::int64_t leaderless_since = INT64_MIN;
-  std::string text = {};                     ///< who has won, and what has become of its predecessor
+  std::string text = {};                     ///< who has won, and the `reason`
+  std::string reason = {};                   ///< what has become of its predecessor, or why it has campaigned
+  std::string campaigned_because = {};       ///< the reason for the first of its attempts
   const trace_record* resignation = nullptr; ///< in which the previous leader gave up, if it did
 };
 
@@ -43,8 +51,12 @@ class outages {
 
   /// Returns null for a client, or a replica without records.
   const replica_activity* find(std::string_view replica) const;
+  /// By their ids.
+  const std::map<std::string, replica_activity, std::less<>>& replicas() const { return replicas_; }
   /// Of a replica or a client.
   std::string_view name_of(std::string_view id) const;
+  /// The reason for one of the record's decisions, with the members' names.
+  std::string reason_of(const trace_record& record, const raft::decision& made) const;
   /// In the order of their wins.
   const std::vector<election>& elections() const { return elections_; }
 

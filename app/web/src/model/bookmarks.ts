@@ -1,6 +1,7 @@
 // Navigation targets: elections, faults, and requests that have not succeeded.
 
 import type { Fault } from "./faults";
+import type { LeaderPeriod } from "./leaders";
 import { Outcome, type Operation } from "./operations";
 import { lowerBound, upperBound } from "./sorted";
 import type { Trace } from "./trace";
@@ -15,12 +16,6 @@ export interface Bookmark {
   range: Range;
   /** The request that it is about. Its row may have others. */
   request?: Operation;
-}
-
-export interface Election extends Bookmark {
-  isWon: boolean;
-  /** Whether the trace shows the replica before it had this role. */
-  hasCampaign: boolean;
 }
 
 /** Scales the time range with the network latency. */
@@ -49,26 +44,21 @@ function covering(trace: Trace, from: number, to: number): Range {
   return [around(trace, from, span)[0], around(trace, to, span)[1]];
 }
 
+export function leaderBookmark(trace: Trace, { replica, term, from, reason }: LeaderPeriod): Bookmark {
+  const label = `${trace.replicas[replica]} ${trace.isForeign ? "claims to lead" : "is leader"}${term > 0 ? ` at term ${term}` : ""}${reason && `: ${reason}`}`;
+  // The votes precede the new leader, and a crowd of waiting clients follows it.
+  const range = trace.isForeign ? around(trace, from, 0) : centred(from - electionSpan(trace) / 5, electionSpan(trace) / 2);
+  return { time: from, row: -1, label, range };
+}
+
 /** One bookmark per elected leader, and one per candidate in a term without a leader. */
-export function elections(trace: Trace): Election[] {
-  const all: Election[] = [];
-  const won = new Set<number>();
-  trace.states.bands.forEach((bands, replica) => {
-    for (const [n, b] of bands.entries()) {
-      // A pause divides a band. The term of a foreign replica is a guess, which may differ from message to message.
-      const continues = bands[n - 1]?.role === "leader" && (trace.isForeign || bands[n - 1].term === b.term);
-      if (b.role !== "leader" || continues) continue;
-      won.add(b.term);
-      const label = `${trace.replicas[replica]} ${trace.isForeign ? "claims to lead" : "is leader"}${b.term > 0 ? ` at term ${b.term}` : ""}`;
-      // The votes precede the new leader, and a crowd of waiting clients follows it.
-      const range = trace.isForeign ? around(trace, b.from, 0) : centred(b.from - electionSpan(trace) / 5, electionSpan(trace) / 2);
-      all.push({ time: b.from, row: -1, label, range, isWon: true, hasCampaign: n > 0 && bands[n - 1].role !== "unknown" });
-    }
-  });
+export function elections(trace: Trace): Bookmark[] {
+  const all = trace.leaders.periods.map((period) => leaderBookmark(trace, period));
+  const won = new Set(trace.leaders.periods.map(({ term }) => term));
   trace.states.bands.forEach((bands, replica) => {
     for (const b of bands)
       if (b.role === "candidate" && !b.paused && !won.has(b.term))
-        all.push({ time: b.from, row: -1, label: `${trace.replicas[replica]} failed election at term ${b.term}`, range: centred(b.from, electionSpan(trace)), isWon: false, hasCampaign: true });
+        all.push({ time: b.from, row: -1, label: `${trace.replicas[replica]} failed election at term ${b.term}`, range: centred(b.from, electionSpan(trace)) });
   });
   return all.sort((a, b) => a.time - b.time);
 }

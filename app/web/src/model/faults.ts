@@ -1,5 +1,6 @@
-// Derives the intervals of partitions, crashes, pauses and other faults from the simulator's notes.
+// Derives the intervals of partitions, crashes and other faults from the simulator's notes.
 
+import type { Pause } from "./leaders";
 import type { Records } from "./records";
 
 export type FaultKind = "partition" | "kill" | "pause" | "other";
@@ -10,7 +11,7 @@ export interface Fault {
   earliest: number;
   from: number;
   to: number;
-  /** Indexes into `trace.replicas`. Empty means all replicas. */
+  /** Its victims, as indexes into `trace.replicas`. Empty means all replicas. */
   replicas: number[];
   label: string;
   row: number;
@@ -21,6 +22,15 @@ const replicaIdPattern = /\b[0-9A-F]{4}\b/g;
 const conditionPattern = /^(partition|link quality|[a-z ]+ of [0-9A-F]{4})(?:: (.*)| ends)$/;
 /** A simulator ends all replicas within this time, in ns. That is no fault. */
 const shutdownTime = 1e9;
+
+export const pauseFault = ({ replica, first, from, to }: Pause): Fault => ({ kind: "pause", earliest: from, from, to, replicas: [replica], label: "paused", row: first });
+
+/** A scenario's note, such as `part_hard 0000 0001 0004`, lists the majority. The others are the victims. */
+function splitOff(trace: Records, majority: number[]): Pick<Fault, "replicas" | "label"> {
+  const replicas = [...trace.replicas.keys()].filter((r) => !majority.includes(r));
+  const namesOf = (side: number[]) => side.map((r) => trace.replicas[r]).join(" ");
+  return { replicas, label: `partition: ${namesOf(replicas)} cut off from ${namesOf(majority)}` };
+}
 
 export function findFaults(trace: Records): Fault[] {
   const all: Fault[] = [];
@@ -49,8 +59,6 @@ export function findFaults(trace: Records): Fault[] {
     if ((event === "exit" || event === "unknown") && from < trace.last - shutdownTime && !active.has(`kill ${replica}`))
       start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: event === "exit" ? "exited" : "is no longer traced" });
     if (event === "start") close(`kill ${replica}`, from);
-    if (event === "crash" || event === "resume") close(`pause ${replica}`, from);
-    if (event === "pause") start(`pause ${replica}`, { ...base, kind: "pause", replicas: [replica], label: "paused" });
     if (event !== "fault") continue;
     const [, subject, state] = conditionPattern.exec(text) ?? [];
     if (subject && state === undefined) close(subject, from);
@@ -58,7 +66,7 @@ export function findFaults(trace: Records): Fault[] {
     else if (subject === "partition") start(subject, { ...base, kind: "partition", replicas: replicasIn(state.replace(/ (from|to) [^;]*/g, "")), label: trace.withNames(text) });
     else if (subject) start(subject, { ...base, kind: "other", replicas, label: trace.withNames(text) });
     if (text.startsWith("part_end")) close("partition", from);
-    else if (text.startsWith("part_") && replicas.length > 0) start("partition", { ...base, kind: "partition", replicas, label: text });
+    else if (text.startsWith("part_") && replicas.length > 0) start("partition", { ...base, kind: "partition", ...splitOff(trace, replicas) });
     // A fault of all links is `loss 0.1`, and later `loss ends`.
     const linkFault = /^(loss|duplicate|delay|reorder) (\S+)$/.exec(text);
     if (linkFault?.[2] === "ends") close(linkFault[1], from);
@@ -72,7 +80,7 @@ export function findFaults(trace: Records): Fault[] {
       const label = chaosFault[2];
       const isPartition = /^(partition|drop messages to) /.test(label);
       const isInstant = !text.includes(" for ") && !text.includes(", persistent");
-      // Crashes and pauses have their own notes, handled above.
+      // Crashes and pauses have their own notes.
       if (/^(crash|pause) /.test(label) || isInstant) continue;
       start(chaosFault[1], { ...base, kind: isPartition ? "partition" : "other", replicas, label });
     }

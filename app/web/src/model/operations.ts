@@ -111,8 +111,9 @@ export class Operations {
   /** The requests and replies in the middle of a loop of retries, which the timeline leaves out. */
   readonly foldedRows = new Set<number>();
 
-  private readonly byMid = new Map<string, Operation>();
-  private readonly byRow = new Map<number, Operation>();
+  private readonly byId = new Map<string, Operation>();
+  /** A server takes and answers several requests in one row. */
+  private readonly byRow = new Map<number, Operation[]>();
 
   constructor(private readonly trace: Records) {
     const int32 = (name: string) => trace.int32Column(`op_${name}`);
@@ -150,7 +151,7 @@ export class Operations {
     const rows = trace.int32Column("attempt_row");
     trace.int32Column("attempt_operation").forEach((op, i) => {
       this.all[op].attempts.push({ row: rows[i], step: steps[i], replica: trace.replica(rows[i]) });
-      this.byRow.set(rows[i], this.all[op]);
+      if (!this.byRow.get(rows[i])?.push(this.all[op])) this.byRow.set(rows[i], [this.all[op]]);
     });
     for (const op of this.all) alignWithRows(trace, op);
     this.culprit = this.all.find((op) => op.highlight === 2);
@@ -160,7 +161,7 @@ export class Operations {
     trace.int32Column("mid_operation").forEach((op, i) => {
       const mid = trace.text(mids[i]);
       this.all[op].mids.push(mid);
-      this.byMid.set(mid, this.all[op]);
+      this.byId.set(this.idOf(this.all[op].clientId, mid), this.all[op]);
     });
     for (const op of this.all)
       if (trace.isForeign && op.mids.length >= minLoop) for (const { row } of op.attempts.splice(4, op.attempts.length - 8)) this.foldedRows.add(row);
@@ -183,10 +184,25 @@ export class Operations {
     return { list, calls, nextCalls, maxLatency, abnormal };
   }
 
-  /** The operation of a request or a reply. */
-  findByRow(row: number): Operation | undefined {
+  private idOf(client: string, mid: string): string {
+    return this.trace.header.has_unique_mids ? mid : `${client} ${mid}`;
+  }
+
+  find(client: string, mid: string): Operation | undefined {
+    return this.byId.get(this.idOf(client, mid));
+  }
+
+  /** The operations whose requests or replies this row has. */
+  allInRow(row: number): Operation[] {
     const { kind, from, to, mid } = this.trace.row(row);
-    return this.byRow.get(row) ?? (kind === Kind.network && (isClient(from) || isClient(to)) ? this.byMid.get(mid) : undefined);
+    const client = kind === Kind.network ? [from, to].find(isClient) : undefined;
+    const sent = client === undefined ? undefined : this.find(client, mid);
+    return this.byRow.get(row) ?? (sent ? [sent] : []);
+  }
+
+  /** The first of those. */
+  findByRow(row: number): Operation | undefined {
+    return this.allInRow(row)[0];
   }
 
   /** The row that stands for an operation. If no replica has taken it, that is its first message on the network. */
@@ -195,9 +211,5 @@ export class Operations {
     const before = Math.max(0, this.trace.rowAt(op.call));
     for (let row = before; row < this.trace.count; ++row) if (this.findByRow(row) === op) return row;
     return before;
-  }
-
-  findByMid(mid: string): Operation | undefined {
-    return this.byMid.get(mid);
   }
 }

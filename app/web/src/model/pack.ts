@@ -9,8 +9,6 @@ export interface TraceFile {
   replica: string;
   command: string;
   seed: string;
-  parse_error: string;
-  complete: boolean;
 }
 
 interface ColumnList {
@@ -20,12 +18,16 @@ interface ColumnList {
 export interface Header extends ColumnList {
   format: number;
   files: TraceFile[];
+  /** What the files lack. */
+  warnings: string[];
   /** Their ids. */
   replicas: string[];
   /** The names of servers, by id. */
   names: Record<string, string>;
   /** The replicas recorded nothing themselves, so only their messages and their output are known. */
   is_foreign: boolean;
+  /** A MID alone identifies a request, as among nodes. Otherwise it does so only with its client. */
+  has_unique_mids: boolean;
   strings: string[];
   /** The trace clock value shown as time 0. Times in columns are relative to it. */
   zero_ns: number;
@@ -46,6 +48,8 @@ export interface Header extends ColumnList {
 export interface Sentence {
   text: string;
   row: number;
+  /** It is about the arrival of that message, and not about its sending. */
+  is_at_arrival: boolean;
 }
 
 export type Column = Int32Array | Float64Array;

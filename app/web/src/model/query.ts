@@ -15,7 +15,7 @@ export function parseQuery(text: string): Query {
   const query: Query = { words: [] };
   for (const word of text.split(/\s+/).filter(Boolean)) {
     const field = fields.find((name) => word.toLowerCase().startsWith(`${name}:`));
-    if (!field) query.words.push(word.toLowerCase());
+    if (!field) query.words.push(word);
     else if (word.length > field.length + 1) query[field] = word.slice(field.length + 1);
   }
   return query;
@@ -31,12 +31,18 @@ type Marks = Uint8Array;
 /** A row meets a condition if it is marked, or else if its line of contents has the pattern. */
 interface Condition {
   marks: Marks;
-  /** Each match of the pattern contains the literal, in some case. */
+  /** Each match of the pattern contains each line of the literal, in some case. */
   text?: { pattern: RegExp; literal: string };
 }
 
 const escaped = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 const inJson = (text: string) => JSON.stringify(text).slice(1, -1);
+
+/** A pattern ignores case without changing the word. In lower case, `İ` would be two characters that no text has. */
+function containing(word: string): (text: string) => boolean {
+  const pattern = new RegExp(escaped(word), "i");
+  return (text) => pattern.test(text);
+}
 
 function equalTo(wanted: string): (text: string) => boolean {
   const lower = wanted.toLowerCase();
@@ -108,6 +114,8 @@ const filters: Record<Field, (trace: Trace, value: string) => Condition | Promis
     const found = trace.operations.all.filter((op) => op.keys.some(key.test));
     const mids = new Set(found.flatMap((op) => op.mids));
     const marks = anyColumn(trace, ["mid"], (mid) => mids.has(mid));
+    for (let row = marks.indexOf(1); row >= 0; row = marks.indexOf(1, row + 1)) // another client may use the same MID
+      marks[row] = Number(trace.operations.findByRow(row)?.keys.some(key.test) ?? false);
     // The key is the first argument of a command such as `["SET","key","value"]`.
     if (!found.some((op) => op.fields)) return { marks, text: key.after('","', '"command":\\["[^"\\n]*') };
     // In a typed command, it is any of `"keys":["1","tea"]`.
@@ -119,7 +127,10 @@ const filters: Record<Field, (trace: Trace, value: string) => Condition | Promis
   },
   mid(trace, value) {
     const mid = midOf(trace, value);
-    return { marks: anyColumn(trace, ["mid"], mid.test), text: mid.after('"MID":"') };
+    const marks = anyColumn(trace, ["mid"], mid.test);
+    // A server's batches of requests and of replies have their ids in another form.
+    for (const op of trace.operations.all) if (op.mids.every(mid.test)) for (const { row } of op.attempts) marks[row] = 1;
+    return { marks, text: mid.after('"MID":"') };
   },
   replica(trace, value) {
     const isNamed = equalTo(trace.nameOf(value.toUpperCase()));
@@ -134,14 +145,17 @@ const filters: Record<Field, (trace: Trace, value: string) => Condition | Promis
 };
 
 function wordCondition(trace: Trace, word: string): Condition {
-  const hasWord = (text: string) => text.toLowerCase().includes(word);
+  const hasWord = containing(word);
   const marks = orOnReplica(trace, hasWord, anyColumn(trace, ["type", "inner", "outcome", "mid", "from", "to"], hasWord));
   for (const row of trace.int32Column("note_row")) if (hasWord(trace.noteOf(row))) marks[row] = 1;
   // The contents have a typed command in two parts, and escape the quotes of a typed value.
   for (const op of trace.operations.all) if (op.fields && [commandOf(op), op.result].some(hasWord)) for (const { row } of op.attempts) marks[row] = 1;
   const named = /^#?\d+$/.test(word) ? trace.rowOfId(Number(word.replace("#", ""))) : -1;
   if (named >= 0) marks[named] = 1;
-  return { marks, text: { literal: word, pattern: new RegExp(escaped(word), "gi") } };
+  // JSON escapes a quote or a backslash, and does so again in a message's body and in a typed value.
+  const parts = word.split(/(["\\])/);
+  const pattern = parts.map((part, i) => (i % 2 ? String.raw`\\{0,7}` : "") + escaped(part)).join("");
+  return { marks, text: { literal: parts.filter((_, i) => i % 2 === 0).join("\n"), pattern: new RegExp(pattern, "gi") } };
 }
 
 /** Marks the lines that have the pattern. One scan of the whole text is far faster than one for each line. */
@@ -188,6 +202,9 @@ export function soughtAmong(trace: Trace, requests: Operation[], { mid, key, cli
   const [midTest, keyTest] = [mid && midOf(trace, mid).test, key && keyOf(trace, key).test];
   const filtered = requests.filter((op) => (!midTest || op.mids.some(midTest)) && (!keyTest || op.keys.some(keyTest)) && (!client || equalTo(client)(op.client)));
   const ofType = type ? filtered.find((op) => op.fields && equalTo(type)(op.kind)) : undefined;
-  const having = (test: (text: string, word: string) => boolean) => filtered.find((op) => words.some((word) => [...op.mids, ...op.keys, op.value, op.fields && commandOf(op)].some((text) => test(text.toLowerCase(), word))));
-  return having((text, word) => text === word) ?? having((text, word) => text.includes(word)) ?? ofType ?? (mid || key || client ? filtered[0] : undefined);
+  const having = (matcher: typeof equalTo) => {
+    const tests = words.map(matcher);
+    return filtered.find((op) => tests.some((test) => [...op.mids, ...op.keys, op.value, op.fields && commandOf(op)].some(test)));
+  };
+  return having(equalTo) ?? having(containing) ?? ofType ?? (mid || key || client ? filtered[0] : undefined);
 }

@@ -236,18 +236,17 @@ export class Records {
     const rows = this.int32Column("note_row").filter((row) => !this.isOutput(row) && !["name", "state_machine"].includes(this.type(row)));
     const all = Array.from(rows, (row) => ({ row, event: this.type(row), replica: this.replica(row), text: this.noteOf(row) }));
     // A killed process cannot record its own crash. Fall back to the simulator's fault notes.
-    const hasProcessNotes = all.some((n) => n.event === "crash" || n.event === "pause");
+    const hasCrashes = all.some((n) => n.event === "crash");
     const deathOf = (n: Note) => (n.event === "violation" && n.replica >= 0 && n.text.startsWith("died:") ? [{ ...n, event: "crash" }] : []);
-    return all.flatMap((n) => [n, ...deathOf(n), ...(hasProcessNotes ? [] : this.expandFaultNote(n))]);
+    return all.flatMap((n) => [n, ...deathOf(n), ...(hasCrashes ? [] : this.expandFaultNote(n))]);
   }
 
   /** Derives per-replica notes from a fault note such as `kill_leader 0004`. */
   private expandFaultNote({ row, event, text }: Note): Note[] {
-    const match = /^(kill|crash|pause|resume)(?:_\w+)? (.+)$/.exec(text);
+    const match = /^(?:kill|crash)(?:_\w+)? (.+)$/.exec(text);
     if (event !== "fault" || !match) return [];
-    const action = match[1] === "kill" ? "crash" : match[1];
-    const targets = match[2].split(" ").map((name) => this.replicas.indexOf(name));
-    return targets.filter((r) => r >= 0).map((replica) => ({ row, event: action, replica, text: "" }));
+    const targets = match[1].split(" ").map((name) => this.replicas.indexOf(name));
+    return targets.filter((r) => r >= 0).map((replica) => ({ row, event: "crash", replica, text: "" }));
   }
 
   private sortIntoTracks() {

@@ -3,9 +3,11 @@
 import { centred, electionSpan } from "./bookmarks";
 import { Outcome, type Operation } from "./operations";
 import type { Trace } from "./trace";
+import { jsonString } from "./typed_values";
 import type { NamedView } from "./views";
 
 const listedSlowest = 10;
+const requestId = new RegExp(`"client":(${jsonString}),"MID":(${jsonString})`, "g");
 
 export const latencyOf = (op: Operation) => op.done - op.call;
 
@@ -25,6 +27,6 @@ export function slowView(trace: Trace, op: Operation): NamedView {
 /** The requests that an event is about. A batch has several.
  * @param content  of that event */
 export function requestsIn(trace: Trace, row: number, content: string): Operation[] {
-  const named = [...content.matchAll(/"MID":"([^"]*)"/g)].map(([, mid]) => trace.operations.findByMid(mid));
-  return [...new Set([trace.operations.findByRow(row), ...named])].filter((op) => op !== undefined);
+  const named = [...content.matchAll(requestId)].map(([, client, mid]) => trace.operations.find(JSON.parse(client), JSON.parse(mid)));
+  return [...new Set([...trace.operations.allInRow(row), ...named])].filter((op) => op !== undefined);
 }

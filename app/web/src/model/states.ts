@@ -1,5 +1,6 @@
 // The Raft state of each replica at any row.
 
+import { covers, type LeaderPeriod, type Pause } from "./leaders";
 import type { Records } from "./records";
 import { upperBound } from "./sorted";
 
@@ -38,7 +39,6 @@ interface ProcessState {
   down: boolean;
   /** Its trace has ended, while that of others goes on. */
   isUntraced?: boolean;
-  paused: boolean;
 }
 
 const unknownState: State = {
@@ -53,8 +53,13 @@ export class States {
   private readonly processStates: { rows: number[]; all: ProcessState[] }[];
   /** The rows in which each replica's process started. */
   private readonly starts: number[][];
+  /** These two are by replica. */
+  private readonly periods: LeaderPeriod[][];
+  private readonly pauses: Pause[][];
 
-  constructor(private readonly trace: Records) {
+  constructor(private readonly trace: Records, periods: LeaderPeriod[], pauses: Pause[]) {
+    this.periods = trace.replicas.map((_, r) => periods.filter(({ replica }) => replica === r));
+    this.pauses = trace.replicas.map((_, r) => pauses.filter(({ replica }) => replica === r));
     const byReplica = (owners: Int32Array) =>
       trace.replicas.map((_, r) => Int32Array.from([...owners.keys()].filter((i) => owners[i] === r)));
     const stateRows = trace.int32Column("state_row");
@@ -72,13 +77,20 @@ export class States {
 
   /** The state after this row was handled. */
   at(replica: number, row: number): State {
+    const state = this.recordedAt(replica, row);
+    state.paused = this.pauses[replica].some((pause) => covers(pause, row));
+    // The other replicas' files can show a leader that its own does not.
+    const led = state.role === "unknown" ? this.periods[replica].find((period) => covers(period, row)) : undefined;
+    return led ? { ...state, role: "leader", term: led.term } : state;
+  }
+
+  private recordedAt(replica: number, row: number): State {
     const process = this.processStateAt(replica, row);
     if (process?.isUntraced) return { ...unknownState };
     const state = this.changeAt(replica, row);
     // Ignore state from before the last restart.
     if (!state || (process && !process.down && state.row < this.startOf(replica, row)))
-      return { ...unknownState, role: process?.down ? "down" : this.trace.isForeign && process ? "running" : "unknown", paused: process?.paused ?? false };
-    state.paused = process?.paused ?? false;
+      return { ...unknownState, role: process?.down ? "down" : this.trace.isForeign && process ? "running" : "unknown" };
     if (process?.down) {
       state.role = "down";
       state.leaseUntil = 0;
@@ -89,15 +101,10 @@ export class States {
     return state;
   }
 
-  /** The leader with the highest term, or -1. */
-  leaderAt(row: number): number {
-    let best = -1;
-    let term = -1;
-    for (let r = 0; r < this.trace.replicas.length; ++r) {
-      const state = this.at(r, row);
-      if (state.role === "leader" && state.term > term) [best, term] = [r, state.term];
-    }
-    return best;
+  /** The index up to which the log was there before the trace began. Infinity if that is not known. */
+  initialLastIndex(replica: number): number {
+    const state = this.changeAt(replica, this.changes[replica].rows[0]);
+    return state && state.role !== "unknown" ? state.lastIndex : Infinity;
   }
 
   private changeAt(replica: number, row: number): State | undefined {
@@ -125,11 +132,10 @@ export class States {
     const processStates: ProcessState[] = [];
     for (const n of this.trace.notes) {
       if (n.replica !== replica) continue;
-      if (n.event === "start" || n.event === "resume") processStates.push({ row: n.row, down: false, paused: false });
+      if (n.event === "start") processStates.push({ row: n.row, down: false });
       const wasKilled = n.event === "unknown" && this.trace.row(n.row).sent < this.trace.begin[n.row]; // its peers have seen that
-      if (n.event === "crash" || n.event === "exit" || wasKilled) processStates.push({ row: n.row, down: true, paused: false });
-      else if (n.event === "unknown") processStates.push({ row: n.row, down: false, paused: false, isUntraced: true });
-      if (n.event === "pause") processStates.push({ row: n.row, down: false, paused: true });
+      if (n.event === "crash" || n.event === "exit" || wasKilled) processStates.push({ row: n.row, down: true });
+      else if (n.event === "unknown") processStates.push({ row: n.row, down: false, isUntraced: true });
     }
     return processStates;
   }
@@ -145,7 +151,8 @@ export class States {
   }
 
   private bandsOf(replica: number): Band[] {
-    const changeRows = [...this.changes[replica].rows, ...this.processStates[replica].rows];
+    const edges = [...this.periods[replica], ...this.pauses[replica]].flatMap(({ first, end }) => [first, end]).filter(Number.isFinite);
+    const changeRows = [...this.changes[replica].rows, ...this.processStates[replica].rows, ...edges];
     const bands: Band[] = [];
     for (const row of changeRows.sort((a, b) => a - b)) {
       const { role, term, leader, paused } = this.at(replica, row);

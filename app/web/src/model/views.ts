@@ -2,8 +2,9 @@
 
 import { maxArrows } from "./arrows";
 import type { AxisKind } from "./axis";
-import { centred, elections, electionSpan, faultLabel, withNeighbours, type Bookmark, type Range } from "./bookmarks";
+import { centred, electionSpan, leaderBookmark, withNeighbours, type Bookmark, type Range } from "./bookmarks";
 import { isWrite, Outcome, type Operation } from "./operations";
+import type { Sentence } from "./pack";
 import type { Trace } from "./trace";
 import { writeInQuestion } from "./values";
 
@@ -67,14 +68,21 @@ function middle(trace: Trace): number {
 }
 
 function firstFinding(trace: Trace): Bookmark | undefined {
-  const { row, text } = trace.header.findings.find((finding) => finding.row >= 0) ?? {};
-  return row === undefined ? undefined : { time: trace.begin[row], row, label: text!, range: withNeighbours(trace, [trace.begin[row], trace.begin[row]], 20, 6) };
+  const finding = trace.header.findings.find(({ row }) => row >= 0);
+  return finding && sentenceBookmark(trace, finding, 20, 6);
+}
+
+/** The moment that a sentence tells of, with so many messages before and after it. */
+export function sentenceBookmark(trace: Trace, { text, row, is_at_arrival }: Sentence, before: number, after: number): Bookmark {
+  const { begin, end } = trace.row(row);
+  const time = is_at_arrival && end > begin ? Math.ceil(end) : begin;
+  return { time, row, label: text, range: withNeighbours(trace, [begin, time], before, after) };
 }
 
 /** Extends the view of an election to the campaigns that have failed just before it. They show why this one has won. */
 function withCampaigns(trace: Trace, election: Bookmark): Bookmark {
   const bands = trace.states.bands.flat().filter((band) => band.from < election.time);
-  const previous = Math.max(...bands.filter((band) => band.role === "leader").map((band) => band.from));
+  const previous = trace.leaders.periods.findLast((period) => period.from < election.time)?.from ?? -Infinity;
   const [from, to] = election.range;
   const starts = bands.filter((band) => band.role.endsWith("candidate") && band.from > previous).map((band) => band.from - trace.arrows.medianLatency);
   return { ...election, range: [Math.min(from, ...starts.filter((start) => trace.arrows.countIn(start, to) <= maxReadableArrows)), to] };
@@ -82,15 +90,10 @@ function withCampaigns(trace: Trace, election: Bookmark): Bookmark {
 
 /** The first election of the run, and the first one that replaces a leader, preferably after a fault. */
 function wonElections(trace: Trace): { first?: Bookmark; failover?: Bookmark } {
+  const [first, ...later] = trace.leaders.periods;
+  const failover = later.find(({ from }) => trace.faults.some((fault) => fault.from < from)) ?? later[0];
   // A recording of a running cluster begins with a leader whose election it does not contain.
-  const won = elections(trace).filter((e) => e.isWon);
-  const recorded = won.filter((e) => e.hasCampaign);
-  const first = recorded[0] === won[0] ? recorded[0] : undefined;
-  const faultBefore = (time: number) => trace.faults.findLast((fault) => fault.from < time);
-  const later = recorded.filter((e) => e !== first);
-  const failover = later.find((e) => faultBefore(e.time)) ?? later[0];
-  const fault = failover && faultBefore(failover.time);
-  return { first, failover: fault ? { ...failover, label: `${failover.label} (last fault: ${faultLabel(trace, fault)})` } : failover };
+  return { first: first?.isFromBeforeTrace === false ? leaderBookmark(trace, first) : undefined, failover: failover && leaderBookmark(trace, failover) };
 }
 
 /** The successful operation with the median latency. */

@@ -1,7 +1,6 @@
 // Draws role bands and fault intervals.
 
 import type { Band, Role } from "../model/states";
-import type { Fault } from "../model/faults";
 import { abbreviate } from "../format";
 import { sizes } from "./layout";
 import type { Scene } from "./timeline";
@@ -25,8 +24,7 @@ export function drawFaultShading(scene: Scene): void {
   for (const fault of scene.trace.faults) {
     if (fault.to < view.from || fault.from > view.to || fault.kind === "other") continue;
     const [left, right] = clip(scene, fault.from, fault.to);
-    // The course's partitions name the majority, and other faults name their victims.
-    for (const lane of layout.lanes.filter((l) => fault.replicas.length === 0 || fault.replicas.includes(l.replica) !== fault.label.startsWith("part_"))) {
+    for (const lane of layout.lanes.filter((l) => fault.replicas.length === 0 || fault.replicas.includes(l.replica))) {
       ctx.fillStyle = theme.shade;
       ctx.fillRect(left, lane.body - 1, right - left, lane.bottom - lane.body + 1);
       if (fault.kind !== "partition") {
@@ -59,20 +57,16 @@ export function drawUncertainEnds(scene: Scene): void {
   }
 }
 
-/** Labels each replica with its side of a partition. */
+/** Labels the replicas that a partition has cut off. */
 export function drawPartitionSides(scene: Scene): void {
   const { ctx, theme, layout, view, labels, width } = scene;
   for (const fault of scene.trace.faults) {
     if (fault.kind !== "partition" || fault.to < view.from || fault.from > view.to) continue;
     const [left, right] = clip(scene, fault.from, fault.to);
-    const isSplit = fault.label.startsWith("part_");
-    for (const lane of layout.lanes) {
-      const isNamed = fault.replicas.includes(lane.replica);
-      if (!isNamed && !isSplit) continue;
+    for (const lane of layout.lanes.filter(({ replica }) => fault.replicas.includes(replica))) {
       ctx.fillStyle = theme.warn;
       for (const edge of [left, right - 1.5]) ctx.fillRect(edge, lane.body, 1.5, lane.bottom - lane.body);
-      const text = !isSplit ? "partitioned" : isNamed ? "majority" : "minority";
-      if (right - Math.max(left, 0) > 64) labels.place(text, { colour: theme.warn, isBold: true }, [{ x: Math.min(right, width) - 5, y: lane.body + 6, align: 1 }]);
+      if (right - Math.max(left, 0) > 64) labels.place("partitioned", { colour: theme.warn, isBold: true }, [{ x: Math.min(right, width) - 5, y: lane.body + 6, align: 1 }]);
     }
   }
 }
@@ -101,12 +95,8 @@ export function drawFaultRows(scene: Scene): void {
     ctx.fillRect(left, y, 1.5, sizes.fault - 2);
     if (right - left < 30 || left < (textEnds[row] ?? -Infinity)) continue;
     ctx.fillStyle = theme.foreground;
-    textEnds[row] = left + drawClipped(ctx, labelOf(fault), Math.max(4, left + 5), y + sizes.fault / 2 - 0.5, right - Math.max(0, left) - 8);
+    textEnds[row] = left + drawClipped(ctx, fault.label, Math.max(4, left + 5), y + sizes.fault / 2 - 0.5, right - Math.max(0, left) - 8);
   }
-}
-
-function labelOf(fault: Fault): string {
-  return fault.label.replace(/^part_(\w+)/, (_, kind: string) => `${kind} partition, majority:`);
 }
 
 /** Returns the width used. */

@@ -4,6 +4,8 @@ import type { Bookmark } from "../model/bookmarks";
 import { formatTime } from "../format";
 import { element } from "./dom";
 
+const linkPrecision_ns = 1e-4;
+
 export class BookmarkControls {
   constructor(
     private readonly container: HTMLElement,
@@ -13,12 +15,15 @@ export class BookmarkControls {
 
   /** Adds a drop-down list, unless it would be empty. Returns a function that steps through it. */
   add(name: string, key: string, all: Bookmark[]): (step: 1 | -1) => void {
+    let shown = -1;
+    const show = (index: number) => this.jumpTo(all[(shown = index)]);
     const step = (by: 1 | -1) => {
-      const epsilon = 1; // in ns; skips the bookmark at the cursor
-      const next = by > 0 ? all.find((m) => m.time > this.now() + epsilon) : all.findLast((m) => m.time < this.now() - epsilon);
-      const wrapped = next ?? (by > 0 ? all[0] : all.at(-1));
-      if (wrapped) this.jumpTo(wrapped);
-      if (document.activeElement === select) select.value = String(all.indexOf(wrapped!));
+      if (all.length === 0) return;
+      // Several bookmarks can have one time. Those of a drill differ by less than a nanosecond.
+      const now = this.now();
+      const nearest = by > 0 ? Math.max(0, all.findIndex((m) => m.time > now + linkPrecision_ns)) : all.findLastIndex((m) => m.time < now - linkPrecision_ns);
+      show(((all[shown]?.time === now ? shown + by : nearest) + all.length) % all.length);
+      if (document.activeElement === select) select.value = String(shown);
     };
     const select = element("select");
     select.setAttribute("aria-label", name);
@@ -27,7 +32,7 @@ export class BookmarkControls {
     all.slice(0, maxListed).forEach((m, i) => select.append(new Option(`${formatTime(m.time)}  ${m.label}`, String(i))));
     select.title = `Next: ${key}, previous: ${key.toUpperCase()}`;
     select.addEventListener("change", () => {
-      if (select.value !== "") this.jumpTo(all[Number(select.value)]);
+      if (select.value !== "") show(Number(select.value));
     });
     // The arrow keys go on from the selected option. With the mouse, the same one can be chosen again.
     for (const type of ["blur", "pointerdown"]) select.addEventListener(type, () => (select.value = ""));

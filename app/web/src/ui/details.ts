@@ -11,7 +11,7 @@ import type { State } from "../model/states";
 import { isClient, Kind, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
 import { indentContent } from "../model/typed_values";
-import { formatDuration, formatTime, indentJson } from "../format";
+import { formatDuration, formatTime, indentJson, shortNames } from "../format";
 import type { View } from "../view";
 import { element, definitionList, linkList } from "./dom";
 import { outputList, scrollOutput } from "./output";
@@ -28,6 +28,7 @@ export interface DetailsActions {
 export class Details {
   private readonly container = document.querySelector<HTMLElement>("#details")!;
   private generation = 0;
+  private shown = "";
 
   constructor(
     private readonly trace: Trace,
@@ -40,8 +41,19 @@ export class Details {
     const generation = ++this.generation;
     const parts = await (view.selected < 0 ? this.overview(view) : this.event(view, focus));
     if (generation !== this.generation) return; // the selection changed while loading
-    this.container.replaceChildren(...parts);
+    this.replace(parts, `${view.selected} ${view.request}`);
     scrollOutput(this.container);
+  }
+
+  /** Begins a new selection at the top, and keeps the keyboard in the panel although its button is gone. */
+  private replace(parts: HTMLElement[], selection: string): void {
+    const buttons = () => [...this.container.querySelectorAll("button")];
+    const focused = buttons().findIndex((button) => button === document.activeElement);
+    const isNew = selection !== this.shown;
+    this.shown = selection;
+    this.container.replaceChildren(...parts);
+    if (isNew) this.container.parentElement!.scrollTop = 0;
+    if (focused >= 0) ((isNew ? undefined : buttons()[focused]) ?? this.container).focus({ preventScroll: true });
   }
 
   /** Without a selection, the panel tells what Raft has decided in the visible period. */
@@ -60,10 +72,10 @@ export class Details {
     const described = operation ?? carried[0];
     const requestParts = [
       ...describeRequest(trace, described),
-      ...(request >= 0 && this.slowest.includes(described) ? requestList("The slowest requests (s, S)", this.slowest, described, this.actions.showSlow) : []),
-      ...(carried.length > 1 ? requestList(`The ${carried.length} requests of this event`, carried, described, (op) => this.actions.select(row, op)) : []),
+      ...(request >= 0 && this.slowest.includes(described) ? requestList(trace, "The slowest requests (s, S)", this.slowest, described, this.actions.showSlow) : []),
+      ...(carried.length > 1 ? requestList(trace, `The ${carried.length} requests of this event`, carried, described, (op) => this.actions.select(row, op)) : []),
     ];
-    const note = trace.noteOf(row);
+    const note = noteText(trace, row);
     const isRequestFirst = request >= 0;
     return [
       ...(this.isViolationRow(row) && !trace.isForeign ? [element("p", "violation", this.violation!.label)] : []),
@@ -73,7 +85,7 @@ export class Details {
       ...this.decisionList("At the receiver", reasons.receiver),
       ...this.decisionList("Why it was sent", reasons.sender),
       trace.isForeign ? element("p", "hint", this.sentence(record)) : this.fields(record),
-      ...(note && !trace.isOutput(row) ? [element("p", "note", record.type === "statement" ? note : trace.withNames(note))] : []),
+      ...(note && !trace.isOutput(row) ? [element("p", "note", note)] : []),
       ...(isRequestFirst || trace.isForeign ? [] : requestParts),
       ...this.content(record, contents.content),
       ...this.output(record),
@@ -166,8 +178,16 @@ export class Details {
 }
 
 function locationOf(trace: Trace, record: Row): string {
-  if (record.kind === Kind.network) return `${record.from}→${record.to}`;
-  return record.replica < 0 ? "cluster" : `${trace.replicas[record.replica]}${record.kind === Kind.message ? `/${record.to}` : ""}`;
+  const names = shortNames(trace.replicas, 10);
+  if (record.kind === Kind.network) return [record.from, record.to].map((end) => names[trace.replicas.indexOf(end)] ?? end).join("→");
+  return record.replica < 0 ? "cluster" : `${names[record.replica]}${record.kind === Kind.message ? `/${record.to}` : ""}`;
+}
+
+/** The text of a note, with the members' names. Empty for any other row. */
+export function noteText(trace: Trace, row: number): string {
+  const note = trace.noteOf(row);
+  if (trace.isOutput(row) || trace.type(row) === "statement") return note;
+  return trace.faults.find((fault) => fault.row === row && note.startsWith("part_"))?.label ?? trace.withNames(note);
 }
 
 export function titleOf(record: Row): string {

@@ -3,15 +3,16 @@
 import type { Header, Sentence } from "../model/pack";
 import { element, find } from "./dom";
 
-export function renderFindings({ facts, findings, source, grades }: Header, jumpTo: (row: number) => void): void {
-  const itemOf = ({ text, row }: Sentence) => {
+export function renderFindings({ facts, findings, source, grades }: Header, jumpTo: (sentence: Sentence) => void): void {
+  const itemOf = (sentence: Sentence) => {
+    const { text, row } = sentence;
     const item = element("li", "", row < 0 ? text : "");
     if (row < 0) return item;
     const link = item.appendChild(element("a", "", text));
     link.href = "#";
     link.addEventListener("click", (event) => {
       event.preventDefault();
-      jumpTo(row);
+      jumpTo(sentence);
     });
     return item;
   };

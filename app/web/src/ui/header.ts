@@ -25,11 +25,8 @@ export function renderHeader(trace: Trace, jumpToViolation: () => void): void {
   find("#replay").hidden = command === "";
   find("#copy").addEventListener("click", () => void copy(command, find("#copy")));
   showVerdict(trace, jumpToViolation);
-  const incomplete = header.files.filter((f) => f.parse_error || !f.complete);
-  if (incomplete.length > 0) {
-    find("#trace-warning").hidden = false;
-    find("#trace-warning").textContent = incomplete.map((f) => `${f.path}: ${f.parse_error || "incomplete trace (the process was killed or was still running)"}`).join("; ");
-  }
+  find("#trace-warning").hidden = header.warnings.length === 0;
+  find("#trace-warning").append(...header.warnings.map((text) => element("li", "", text)));
 }
 
 function showVerdict(trace: Trace, jumpToViolation: () => void): void {

@@ -23,8 +23,6 @@ const box = (fill: (ctx: CanvasRenderingContext2D) => string | CanvasPattern): S
 
 function roleItems(trace: Trace, theme: Theme): Item[] {
   const bands = trace.states.bands.flat();
-  const leaders = bands.filter((b) => b.role === "leader").sort((a, b) => a.from - b.from);
-  const hasRivals = leaders.some((b, i) => i > 0 && b.from < leaders[i - 1].to);
   const roles: Role[] = ["leader", "candidate", "pre_candidate", "follower", "learner", "leaderless", "down"];
   const nameOf = (role: Role) => (trace.isForeign && role === "leader" ? "claims to lead" : roleNames[role]);
   return [
@@ -32,7 +30,7 @@ function roleItems(trace: Trace, theme: Theme): Item[] {
     [bands.some((b) => b.term > 0), trace.isForeign ? "number: term, inferred" : "number: term", ""],
     [bands.some((b) => b.paused), "paused", (ctx, width, height) => fillRole(ctx, { theme }, "unknown", 0, 0, width, height)],
     [trace.faults.some((f) => f.kind === "partition"), "partitioned", bar("warn", 0.15)],
-    [hasRivals, "two leaders", filled("candidate", '<rect width="16" height="3" y="5"/>', 16)],
+    [trace.leaders.changes.some(({ hasRival }) => hasRival), "two leaders", filled("candidate", '<rect width="16" height="3" y="5"/>', 16)],
     [trace.isForeign && trace.output.some((o) => o.rows.length > 0), "output", tick("muted")],
   ];
 }
@@ -63,7 +61,8 @@ function operationItems(trace: Trace, theme: Theme): Item[] {
     [all.length > 0, "write", bar("client", 0.85)],
     [all.length > 0, "read", bar("client", 0.45)],
     [all.some((op) => op.attempts.some((a) => a.step === Step.redirected || a.step === Step.failed)), "redirected or refused", tick("warn")],
-    [all.some((op) => op.outcome !== Outcome.ok), "no result", box((ctx) => hatch(ctx, theme.warn, false, 5))],
+    [all.some((op) => op.outcome !== Outcome.ok && !op.isReplyUntraced), "no result", box((ctx) => hatch(ctx, theme.warn, false, 5))],
+    [all.some((op) => op.isReplyUntraced), "reply not in the trace", bar("inactive", 1)],
     [all.some((op) => op.highlight > 0), "wrong reply", bar("error", 1)],
     [all.some((op) => op.linearizationRow >= 0), "takes effect", filled("foreground", '<path d="M6 2L10 6L6 10L2 6Z"/>')],
   ];

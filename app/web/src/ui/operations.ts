@@ -47,9 +47,11 @@ function barsOf(scene: Scene, history: ClientHistory, top: number): Bar[] {
   });
 }
 
-/** An operation without a reply is drawn up to the next call in its row. */
+/** An operation without a reply is drawn up to the next call in its row. If the reply may be in a missing file, it ends
+ * where it has taken effect. */
 function endOf({ trace }: Scene, history: ClientHistory, i: number): number {
-  const { done } = history.list[i];
+  const { call, done, isReplyUntraced, linearizationTime } = history.list[i];
+  if (isReplyUntraced && linearizationTime >= call) return linearizationTime;
   return done === Infinity ? Math.min(history.nextCalls[i], trace.last) : done;
 }
 
@@ -75,6 +77,9 @@ function drawBar(scene: Scene, { op, left, right, top }: Bar): void {
     ctx.fillStyle = theme.error;
     ctx.globalAlpha = op.highlight === 2 ? 1 : 0.5;
     ctx.fillRect(left, y, Math.max(right - left, 4), height);
+  } else if (op.isReplyUntraced) {
+    ctx.fillStyle = theme.inactive;
+    ctx.fillRect(left, y, right - left, height);
   } else if (op.outcome !== Outcome.ok) {
     ctx.fillStyle = hatch(ctx, theme.warn, false, 5);
     ctx.fillRect(left, y, right - left, height);

@@ -4,8 +4,7 @@
 import { brushX, type BrushBehavior, type D3BrushEvent } from "d3-brush";
 import { scaleLinear } from "d3-scale";
 import { select } from "d3-selection";
-import { formatRoughDuration } from "../format";
-import type { Band } from "../model/states";
+import { formatRoughDuration, shortNames } from "../format";
 import type { Trace } from "../model/trace";
 import type { View } from "../view";
 import { fillRole } from "./bands";
@@ -66,14 +65,22 @@ export class Overview {
     this.drawAll(ctx);
   }
 
-  /** Underlines the times at which two replicas take themselves for the leader.
-   * @param leaders  sorted by their start */
-  private drawRivals(ctx: CanvasRenderingContext2D, leaders: Band[]): void {
-    ctx.fillStyle = this.timeline.theme.candidate;
-    let end = -Infinity;
-    for (const { from, to } of leaders) {
-      if (from < end) ctx.fillRect(this.x(from), leaderTop + leaderHeight - 3, this.x(Math.min(to, end)) - this.x(from), 3);
-      end = Math.max(end, to);
+  /** A gap between the bars is a time without a leader. Those of two leaders at once are underlined. */
+  private drawLeaders(ctx: CanvasRenderingContext2D): void {
+    const { trace, x, timeline: { theme } } = this;
+    const names = shortNames(trace.replicas, 10);
+    ctx.font = "600 10.5px system-ui, sans-serif";
+    for (const [i, { leader, hasRival, from, to }] of trace.leaders.changes.entries()) {
+      if (!leader) continue;
+      const [left, right] = [x(from), Math.max(x(to), x(from) + 2)];
+      const goesOn = trace.leaders.changes[i + 1]?.leader === leader;
+      fillRole(ctx, { theme }, "leader", left, leaderTop, right - left + (goesOn ? 1 : -1), leaderHeight);
+      ctx.fillStyle = theme.candidate;
+      if (hasRival) ctx.fillRect(left, leaderTop + leaderHeight - 3, right - left, 3);
+      const texts = [trace.replicas[leader.replica], names[leader.replica]].flatMap((name) => (leader.term > 0 ? [`${name} · term ${leader.term}`, name] : [name]));
+      const fitting = texts.find((text) => ctx.measureText(text).width < right - left - 10);
+      ctx.fillStyle = theme.background;
+      if (fitting) ctx.fillText(fitting, left + 5, leaderTop + leaderHeight / 2 + 0.5);
     }
   }
 
@@ -83,21 +90,9 @@ export class Overview {
     ctx.clearRect(0, 0, this.width, height);
     ctx.fillStyle = theme.surface;
     ctx.fillRect(0, leaderTop, this.width, leaderHeight);
-    ctx.font = "600 10.5px system-ui, sans-serif";
     ctx.textBaseline = "middle";
-    const leaders = trace.states.bands.flatMap((bands, r) => bands.filter((b) => b.role === "leader").map((b) => ({ ...b, name: trace.replicas[r] })));
-    // If two leaders overlap, the later one is on top.
-    leaders.sort((a, b) => a.from - b.from);
-    for (const [i, b] of leaders.entries()) {
-      const [left, right] = [x(b.from), Math.max(x(b.to), x(b.from) + 1)];
-      ctx.fillStyle = theme.background;
-      ctx.fillRect(left - 1, leaderTop, 1, leaderHeight);
-      fillRole(ctx, { theme }, "leader", left, leaderTop, right - left - 1, leaderHeight);
-      const fitting = [...(b.term > 0 ? [`${b.name} · term ${b.term}`] : []), b.name].find((t) => ctx.measureText(t).width < Math.min(right, x(leaders[i + 1]?.from ?? b.to)) - left - 10);
-      ctx.fillStyle = theme.background;
-      if (fitting) ctx.fillText(fitting, left + 5, leaderTop + leaderHeight / 2 + 0.5);
-    }
-    this.drawRivals(ctx, leaders);
+    this.drawLeaders(ctx);
+    const names = shortNames(trace.replicas, 10);
     let textEnd = 0;
     ctx.font = "10.5px system-ui, sans-serif";
     for (const s of trace.faults) {
@@ -107,7 +102,7 @@ export class Overview {
       ctx.fillRect(left, 23, Math.max(2, right - left), 4);
       ctx.fillStyle = theme.foreground;
       ctx.fillRect(left, 22, 1, 8);
-      const text = s.kind === "partition" ? "partition" : `${s.replicas.map((r) => trace.replicas[r]).join(" ")} ${s.label}`;
+      const text = s.kind === "partition" ? "partition" : `${s.replicas.map((r) => names[r]).join(" ")} ${s.label}`;
       if (left < textEnd) continue;
       ctx.fillText(text, Math.min(left, this.width - ctx.measureText(text).width), 36);
       textEnd = left + ctx.measureText(text).width + 8;

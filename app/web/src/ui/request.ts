@@ -3,7 +3,7 @@
 import { commandOf, minLoop, Outcome, Step, type Operation } from "../model/operations";
 import { latencyOf } from "../model/requests";
 import type { Trace } from "../model/trace";
-import { abbreviate, formatDuration, formatTime } from "../format";
+import { abbreviate, formatDuration, formatTime, shortNames } from "../format";
 import { definitionList, element, linkList } from "./dom";
 
 const maxListed = 12;
@@ -35,11 +35,12 @@ export function describeRequest(trace: Trace, op: Operation | undefined): HTMLEl
 }
 
 /** Lists some requests around the chosen one, each with its latency. */
-export function requestList(title: string, requests: Operation[], chosen: Operation | undefined, choose: (op: Operation) => void): HTMLElement[] {
+export function requestList(trace: Trace, title: string, requests: Operation[], chosen: Operation | undefined, choose: (op: Operation) => void): HTMLElement[] {
   const first = Math.max(0, Math.min(requests.length - maxListed, requests.indexOf(chosen!) - maxListed / 2));
+  const names = shortNames(trace.clients, 12);
   const list = linkList(requests.slice(first, first + maxListed).map((op) => ({
     when: op.isReplyUntraced ? "not traced" : op.outcome === Outcome.unanswered ? "no reply" : formatDuration(latencyOf(op)),
-    text: `${op.client}: ${op.fields ? abbreviate(commandOf(op), 40) : `${op.kind} ${abbreviate(op.key, 16)}`}`,
+    text: `${names[trace.clients.indexOf(op.client)] ?? op.client}: ${op.fields ? abbreviate(commandOf(op), 40) : `${op.kind} ${abbreviate(op.key, 16)}`}`,
     isCurrent: op === chosen,
     follow: () => choose(op),
   })));

@@ -39,14 +39,32 @@ export function readTheme(): Theme {
   return theme;
 }
 
-/** Calls `changed` when the theme switches between light and dark. */
+const themeKey = "troupe-theme";
+
+/** A browser may refuse a page its storage. The theme then lasts only until a reload. */
+function withStorage(use: (storage: Storage) => void): void {
+  try {
+    use(localStorage);
+  } catch (error) {
+    if (!(error instanceof DOMException)) throw error;
+  }
+}
+
+/** Applies the theme that the user has last chosen. */
+export function restoreTheme(): void {
+  withStorage((storage) => (document.documentElement.dataset.theme ||= storage.getItem(themeKey) ?? ""));
+}
+
+/** Restores the theme, and calls `changed` when it switches between light and dark. */
 export function onThemeChange(changed: () => void): void {
+  restoreTheme();
   const dark = matchMedia("(prefers-color-scheme: dark)");
   const root = document.documentElement;
   dark.addEventListener("change", changed);
   find("#theme").addEventListener("click", () => {
-    const now = root.dataset.theme ?? (dark.matches ? "dark" : "light");
-    root.dataset.theme = now === "dark" ? "light" : "dark";
+    const isDark = root.dataset.theme ? root.dataset.theme === "dark" : dark.matches;
+    const next = (root.dataset.theme = isDark ? "light" : "dark");
+    withStorage((storage) => storage.setItem(themeKey, next));
     changed();
   });
 }

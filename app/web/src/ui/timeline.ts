@@ -68,6 +68,7 @@ export class Timeline {
     const observer = new ResizeObserver(() => this.resize());
     observer.observe(element.parentElement!);
     observer.observe(element.closest("#timeline")!);
+    observer.observe(document.querySelector("#funnel")!); // a long caption takes a second line
     this.resize();
   }
 

@@ -16,9 +16,9 @@ export class ViewButtons {
   private readonly all: ViewButton[] = [];
 
   /** @param axis  of the views that name none. The whole run is by time, like the overview */
-  constructor(views: NamedView[], axis: AxisKind, timeline: Timeline, show: (view: NamedView) => void) {
+  constructor(views: NamedView[], axis: AxisKind, timeline: Timeline, show: (view: NamedView) => void, showWholeRun: () => void) {
     for (const view of views) this.add(view.name, view.name === "Failure" ? "" : view.label, timeline.frame(view.range, view.axis ?? axis), () => show(view));
-    this.add("Whole run", "", timeline.fullRange(), () => timeline.show(...timeline.fullRange(), "time"));
+    this.add("Whole run", "", timeline.fullRange(), showWholeRun);
   }
 
   /** Marks the button whose range is shown. */

@@ -1,0 +1,59 @@
+// Keeps the view in the fragment of the page's address, and the user's jumps in the browser's history.
+
+import type { Trace } from "../model/trace";
+import { fromFragment, toFragment, type View, type ViewStore } from "../view";
+
+const saveDelay_ms = 120;
+/** Jumps that follow each other this quickly, as when a key is held, share one entry of the history. */
+const burst_ms = 100;
+
+export class Address {
+  private timer = 0;
+  private lastJump = -Infinity;
+  /** The fragment that was last read or written. */
+  private known = location.hash;
+
+  constructor(
+    private readonly trace: Trace,
+    private readonly store: ViewStore,
+  ) {
+    store.subscribe(() => {
+      clearTimeout(this.timer);
+      this.timer = window.setTimeout(() => this.save(), saveDelay_ms);
+    });
+  }
+
+  /** The address bar lags behind the view, and stands still during playback. */
+  link(): string {
+    return new URL(this.fragment(), location.href).href;
+  }
+
+  /** The view that the address describes. Undefined if it describes none. */
+  read(): Partial<View> | undefined {
+    this.known = location.hash;
+    if (!location.hash.includes("=")) return undefined;
+    const view = fromFragment(location.hash, (id) => this.trace.rowOfId(id));
+    // A link rounds the cursor, which could put it at another event of the same instant.
+    const exact = this.trace.begin[view.selected!];
+    return Math.abs(exact - (view.cursor ?? exact)) < 1 ? { ...view, cursor: exact } : view;
+  }
+
+  /** Call before a jump, so that Back returns to the present view. In a frame, Back belongs to the outer page. */
+  remember(): void {
+    const isBurst = performance.now() - this.lastJump < burst_ms;
+    this.lastJump = performance.now();
+    if (!isBurst && window === parent && this.save()) history.pushState(null, "", location.href);
+  }
+
+  private fragment(): string {
+    return toFragment(this.store.current, (row) => this.trace.row(row).id);
+  }
+
+  /** Returns false if a hashchange event is pending, whose fragment must not be overwritten before it is read. */
+  private save(): boolean {
+    if (location.hash !== this.known) return false;
+    history.replaceState(null, "", this.fragment());
+    this.known = location.hash;
+    return true;
+  }
+}
