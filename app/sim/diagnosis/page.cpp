@@ -217,6 +217,26 @@ html render_scenarios(const diagnosis_report& report) {
                                     format_grades(report.course_results())));
 }
 
+/// The runs that the outcome counts as failed, besides the scenarios.
+html render_other_failures(const diagnosis_report& report) {
+  html rows;
+  for (const auto& [plan, run] : report.runs) {
+    if (plan->is_course() || run.result.verdict.passed())
+      continue;
+    rows += render("<tr><td>{}<td>{}<br>", plan->name, prose(to_string(*run.result.stats.first_failure)));
+    for (std::size_t i = 0; i < report.findings.size(); ++i)
+      if (std::ranges::contains(report.findings[i].runs, plan->name))
+        rows += render(R"(<a href="#finding-{0}">{0}. {1}</a> )", i + 1, report.findings[i].rule().name);
+    rows +=
+        render(run.fails_without_finding() ? "<a href=\"#run-{}\">what happened</a>\n" : "\n", plan->name);
+  }
+  return rows.markup.empty()
+             ? rows
+             : render("<h2>Other runs that failed</h2>\n<table id=\"other-runs\"><tr><th>run<th>its failure, "
+                      "and the findings in it\n{}</table>\n",
+                      rows);
+}
+
 html render_finding(const diagnosis_report& report, const diagnosis_report::entry& item, std::size_t number) {
   const auto& found = item.example.finding;
   const auto& run = report.runs.at(item.shown_in);
@@ -260,6 +280,7 @@ std::string format_page(const diagnosis_report& report) {
                      describe_outcome(report), report.seed, render_lines(report.start_failure),
                      render_paragraphs(describe_milestones(report)), render_overview(report),
                      render_scenarios(report));
+  body += render_other_failures(report);
   for (std::size_t i = 0; i < report.findings.size(); ++i) {
     if (const auto rank = report.findings[i].rank(); i == 0 || rank != report.findings[i - 1].rank())
       body += render("<h2>{}</h2>\n", to_string(rank));

@@ -54,8 +54,19 @@ struct annotated_trace {
   std::vector<std::uint64_t> last_events{}; ///< for each finding in focus, the id of its last message
 };
 
-/// @param focus  the findings to show with all of their evidence. Without any, each of the run's gets a
-/// sentence
+/// The findings of the run that are not in focus.
+std::vector<diagnosis::finding> other_findings(const process_outcome& outcome,
+                                               const std::vector<illustrated_finding>& focus) {
+  auto others = outcome.result.analysis.findings;
+  std::erase_if(others, [&](const diagnosis::finding& found) {
+    return std::ranges::any_of(focus, [&](const illustrated_finding& shown) {
+      return shown.finding.broken == found.broken && shown.finding.signature == found.signature;
+    });
+  });
+  return others;
+}
+
+/// @param focus  the findings to show with all of their evidence. Each other one of the run gets a sentence
 annotated_trace trace_of(const process_outcome& outcome, const trace::header& header,
                          const std::optional<course::failure>& failure,
                          const std::vector<illustrated_finding>& focus) {
@@ -68,15 +79,21 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
   std::vector<std::size_t> titles;
   const auto add = [&](std::string text, const diagnosis::evidence_item& link) {
     std::ranges::replace(text, '`', '"'); // the viewer shows plain text
-    result.notes.findings.push_back({std::move(text)});
+    result.notes.findings.push_back(
+        {std::move(text), 0, link.when == diagnosis::evidence_item::moment::arrival});
     links.push_back(link);
   };
   const auto add_title = [&](const diagnosis::finding& found) {
     add(fmt::format("{}: {}", title_of(found.broken), found.summary),
         found.broken == diagnosis::rule::crash ? found.evidence.front() : found.evidence.back());
   };
-  if (focus.empty())
-    std::ranges::for_each(outcome.result.analysis.findings, add_title);
+  // The page opens on its first sentence, so a violation goes before mere advice.
+  const auto others = other_findings(outcome, focus);
+  const bool are_others_first =
+      std::ranges::none_of(focus, [](const auto& shown) { return is_violation(shown.finding.broken); }) &&
+      std::ranges::any_of(others, diagnosis::is_violation, &diagnosis::finding::broken);
+  if (are_others_first)
+    std::ranges::for_each(others, add_title);
   for (const auto& [found, code] : focus) {
     titles.push_back(links.size());
     add_title(found);
@@ -85,6 +102,8 @@ annotated_trace trace_of(const process_outcome& outcome, const trace::header& he
     add(std::string(describe(found.broken).demand), {});
     result.notes.source += format_whole_turns(code);
   }
+  if (!are_others_first)
+    std::ranges::for_each(others, add_title);
   if (const auto omissions = outcome.recording.describe_omissions(); !omissions.empty())
     add(omissions, {});
   string_sink buffer;
@@ -287,6 +306,9 @@ run_page write_run_page(const process_outcome& outcome, const trace::header& hea
   auto verdict = failure;
   for (const auto& [found, code] : findings)
     if (!verdict && is_violation(found.broken)) // mere advice leaves a run that has passed as it is
+      verdict = as_failure(found, outcome.recording.start());
+  for (const auto& found : outcome.result.analysis.findings)
+    if (!verdict && is_violation(found.broken))
       verdict = as_failure(found, outcome.recording.start());
   const auto trace = trace_of(outcome, header, verdict, findings);
   run_page page{.last_events = trace.last_events};
