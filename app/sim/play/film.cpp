@@ -14,8 +14,8 @@ namespace {
 
 namespace drills = testkit::drills;
 
-/// A frame lists this many of the events before it.
-constexpr std::size_t max_shown_events = 50;
+/// The page lists this many of the events before a frame (app/web/src/play/events.ts).
+constexpr std::size_t max_shown_events = 300;
 constexpr std::size_t max_recorded_moments = 2'000;
 
 class camera {

@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text as readAll } from "node:stream/consumers";
 import { test } from "node:test";
-import { merged } from "../src/play/panels";
+import { merged } from "../src/play/events";
 import { stagesOf } from "../src/play/lesson";
 import { isInSight, openPage, text } from "./browser";
 import { withMouse } from "./mouse";
-import { browser, drillOf, leaders, load, pageTest, program, save } from "./play_suite";
+import { browser, drillOf, leaders, load, pageTest, program, save, slider, slideTo } from "./play_suite";
 import { click, lessons, screen, settle, simulator, startLesson, startPlayground, type } from "./playground";
 
 pageTest("a value survives a failover", async (page) => {
@@ -131,7 +131,7 @@ pageTest("a thousand random actions cause no error, and going back restores each
         if (!isWiped && earlierFates.some((fate, i) => fate && i !== retried && fates()[i] !== fate ))
           result.failures.push(`a fate has changed: ${earlierFates} to ${fates()}\n${at("#text").value}`);
         if (at("#text").value !== drill) states.push(earlier);
-        if (!at("#error").hidden && !at("#error").textContent!.includes("; actual: ")) result.failures.push(`${at("#error").textContent}\n${drill}`);
+        if (!at("#error").hidden && !at("#error").textContent!.includes("Nothing can happen, because")) result.failures.push(`${at("#error").textContent}\n${drill}`);
       }
       await (window as any).checkSaved();
       result.changes += states.length;
@@ -346,6 +346,7 @@ test("the page keeps its text while the program is stopped", async (context) => 
   let own = await startPlayground("0", "../../test/drills/figure-7.txt");
   context.after(() => own.stop());
   const { page } = await openPage(browser, own.url, screen);
+  await slideTo(page, (await slider(page))[1]);
   await own.stop();
   await click(page, "#step");
   assert.match(await text(page, "#error"), /The program has stopped/);

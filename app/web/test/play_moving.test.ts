@@ -7,27 +7,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Page } from "playwright-core";
+import { stagesOf } from "../src/play/lesson";
 import { openPage, text } from "./browser";
-import { browser, drillOf, load, pageTest, program, save } from "./play_suite";
-import { click, lessons, screen, settle, simulator, startLesson, type } from "./playground";
+import { browser, drillOf, heading, load, pageTest, press, program, reload, save, slider, slideTo } from "./play_suite";
+import { click, lessons, screen, simulator, startLesson, type } from "./playground";
 
 const folder = mkdtempSync(join(tmpdir(), "troupe-moving-"));
 after(() => rmSync(folder, { recursive: true }));
 
 const ownRun = "start 3 replicas\nrun 3 s\nput x=1\ncrash leader\nrun 3 s\n";
-const slider = (page: Page) => page.locator("#slider").evaluate(({ value, max }: HTMLInputElement) => [Number(value), Number(max)]);
-const slideTo = (page: Page, moment: number) => page.fill("#slider", String(moment)).then(() => settle(page));
-const heading = (page: Page) => text(page, "#caption b");
 const picture = async (page: Page) => (await Promise.all(["#ring", "#logs", "#messages", "#requests", "#time"].map((id) => text(page, id)))).join("\n");
-
-async function press(page: Page, ...keys: string[]): Promise<void> {
-  for (const key of keys) await page.keyboard.press(key).then(() => settle(page));
-}
-
-async function reload(page: Page): Promise<void> {
-  await page.reload();
-  await page.waitForSelector("body[data-ready]");
-}
 
 /** Exports a drill, or else the lessons, and opens the file. */
 function exported(drill?: string) {
@@ -88,8 +77,8 @@ pageTest("an action at any moment meets the state that is drawn", async (page) =
   for (let moment = 0; moment <= end; ++moment) {
     await slideTo(page, moment);
     const drawn = await picture(page);
-    inFlight += Number((await drillOf(page)).endsWith("of run 3 s\n") && (await page.locator(".message").count()) > 0);
     await type(page, "heal"); // no link is cut
+    inFlight += Number((await drillOf(page)).endsWith("of run 3 s\nheal\n") && (await page.locator(".message").count()) > 0);
     assert.match(await drillOf(page), /heal\n$/);
     assert.equal(await picture(page), drawn, await drillOf(page));
     await click(page, "#back");
@@ -124,6 +113,47 @@ test("so they do in an exported file", async () => {
   const { page, errors } = await exported();
   await checkLessonKeys(page);
   assert.deepEqual(errors, []);
+});
+
+pageTest("Left stops at the start of a lesson, and a caption says when the picture is not yet its own", async (page) => {
+  await startLesson(page, 2);
+  const [opening, drawn] = [await slider(page), await text(page, "#caption")];
+  await press(page, "ArrowLeft");
+  assert.deepEqual(await slider(page), opening);
+  await slideTo(page, 1);
+  assert.match(await text(page, "#caption"), /These moments only set the lesson up\.$/);
+  await click(page, "#next");
+  assert.equal(await text(page, "#caption"), drawn);
+  await startLesson(page, 4, 1);
+  await click(page, "#step");
+  assert.match(await text(page, "#caption"), /\(3\/5\).* The picture is at moment 1 of \d+ in this step\.$/);
+  await click(page, "#next");
+  assert.doesNotMatch(await text(page, "#caption"), /The picture is at/);
+});
+
+pageTest("the captions of the elections name the roles, the votes and the timeouts that are drawn", async (page) => {
+  const votes = () => page.locator("#replica-1 .vote.granted").count();
+  await startLesson(page, 1);
+  while (await page.isVisible("#next")) {
+    await click(page, "#step");
+    if ((await text(page, "#caption")).includes("becomes a candidate")) assert.ok(await page.isVisible("#replica-1.candidate"));
+    if (/two of five|third/.test(await text(page, "#caption"))) assert.equal(await votes(), (await page.isVisible("#replica-1.leader")) ? 3 : 2);
+  }
+  await startLesson(page, 3);
+  const timeouts = (await page.locator(".replica.follower .time").allTextContents()).map(parseFloat);
+  const soonest = [1, 2, 3, 4].toSorted((a, b) => timeouts[a - 1] - timeouts[b - 1]);
+  await click(page, "#next");
+  assert.match(await text(page, "#caption"), new RegExp(`${soonest[0]} and ${soonest[1]} time out`));
+});
+
+pageTest("on a projector, the logs of each lesson have letters of 12 pixels, and whole entries", async (page) => {
+  await page.setViewportSize({ width: 1024, height: 768 });
+  for (const [i, lesson] of lessons.entries()) {
+    await startLesson(page, i + 1, stagesOf(lesson).length - 1);
+    const unreadable = await page.locator("#logs :is(span, b, .entry, .snapshot)").evaluateAll((all) => all
+      .filter((e) => e.checkVisibility() && !e.matches(".values") && (parseFloat(getComputedStyle(e).fontSize) < 12 || e.scrollWidth > e.clientWidth + 1)).map((e) => e.textContent));
+    assert.deepEqual(unreadable, [], `lesson ${i + 1}`);
+  }
 });
 
 test("each paragraph of a lecturer's drill has its caption, also one without an action", async () => {

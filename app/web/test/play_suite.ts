@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { openBrowser, openPage, text } from "./browser";
-import { click, screen, simulator, startPlayground } from "./playground";
+import { click, screen, settle, simulator, startPlayground } from "./playground";
 
 export let browser: Browser;
 export let program: Awaited<ReturnType<typeof startPlayground>>;
@@ -26,6 +26,18 @@ export function pageTest(name: string, body: (page: Page) => Promise<void>): voi
 
 export const drillOf = (page: Page) => page.inputValue("#text");
 export const leaders = (page: Page) => page.locator(".replica.leader .number").allTextContents();
+export const slider = (page: Page) => page.locator("#slider").evaluate(({ value, max }: HTMLInputElement) => [Number(value), Number(max)]);
+export const slideTo = (page: Page, moment: number) => page.fill("#slider", String(moment)).then(() => settle(page));
+export const heading = (page: Page) => text(page, "#caption b");
+
+export async function press(page: Page, ...keys: string[]): Promise<void> {
+  for (const key of keys) await page.keyboard.press(key).then(() => settle(page));
+}
+
+export async function reload(page: Page): Promise<void> {
+  await page.reload();
+  await page.waitForSelector("body[data-ready]");
+}
 
 export async function load(page: Page, drill: string): Promise<void> {
   await page.fill("#text", drill);

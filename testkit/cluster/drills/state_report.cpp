@@ -315,6 +315,11 @@ void runner::write_state(json::json_writer& out) {
   out.member("time", cluster_.now() - actors::virtual_epoch);
   out.member("max_timer", drill_.setup.raft.election_timeout_max);
   out.member("replicas", cluster_.ids(), [&](replica_id id) { write_replica(out, id); });
+  std::set<std::string> keys;
+  for (const auto& request : cluster_.requests())
+    if (request.command[0] != "GET")
+      keys.emplace(request.command[1]);
+  out.member("unlisted_keys", keys.size() - written_keys().size());
   out.member("cuts", sim_.network().describe_cuts(format_id));
   const auto& held = sim_.network().held_view();
   out.member("message_count", held.size());

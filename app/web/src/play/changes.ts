@@ -6,9 +6,11 @@ import type { Film } from "./frame";
 export interface Position {
   film: Film;
   moment: number;
+  /** The lesson that the run is, or that the user has left by acting in it. */
+  lesson?: string;
   /** Of the lesson, if the run is one. */
   stage?: number;
-  /** The number of events before the last action or step of a lesson. */
+  /** The number of events before the last action or step of a lesson; Infinity if no event is fresh. */
   fresh_from: number;
 }
 

@@ -63,6 +63,8 @@ export interface Frame {
   time: number;
   max_timer: number;
   replicas: Replica[];
+  /** How many of the keys that were written are missing from each replica's `values`. */
+  unlisted_keys: number;
   cuts: string;
   message_count: number;
   messages: Message[];
@@ -122,8 +124,29 @@ export function toggleLink(a: Replica, b: Replica): string {
   return `${a.cut_to.includes(b.number) || b.cut_to.includes(a.number) ? "heal" : "cut"} ${a.number} from ${b.number}`;
 }
 
+/** Gives a replica that has just won an election its votes, which a leader no longer has.
+ * @param before  the frame of the previous moment */
+export function withWinningVotes(frame: Frame, before?: Frame): Frame {
+  const hasArrived = (message: Message) => typeOf(message) === "vote_reply" && frame.messages.every((other) => other.number !== message.number);
+  const replicas = frame.replicas.map((replica, i): Replica => {
+    const candidate = before?.replicas[i];
+    if (replica.role !== "leader" || candidate?.role !== "candidate" || candidate.term !== replica.term) return replica;
+    const replies = before!.messages.filter((message) => message.to === replica.number && message.text.includes(` term ${replica.term} `) && hasArrived(message));
+    const answerOf = (reply: Message) => (isRefusal(reply) ? "refused" : "granted");
+    const answers = new Map(replies.map((reply) => [reply.from, answerOf(reply)] as const));
+    return { ...replica, votes: candidate.votes?.map(({ number, answer }) => ({ number, answer: answers.get(number) ?? answer })) };
+  });
+  return { ...frame, replicas };
+}
+
 /** The leader of the highest term. */
 export const leaderOf = ({ replicas }: Frame): Replica | undefined => replicas.filter((replica) => replica.role === "leader").sort((a, b) => b.term - a.term)[0];
+
+/** Whether neither a message nor a timer is left, so that time alone changes nothing. */
+export function isAtRest({ replicas, messages, message_count }: Frame): boolean {
+  const hasTimer = (replica: Replica) => !replica.is_paused && (replica.role === "leader" || replica.timer !== undefined);
+  return !replicas.some(hasTimer) && messages.filter((message) => message.is_blocked).length === message_count;
+}
 
 /** The replica to which Put and Get go: the chosen one or, if that is down, the leader or any other that runs. */
 export function targetOf(frame: Frame, choice: Choice): number {

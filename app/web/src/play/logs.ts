@@ -4,7 +4,7 @@ import { element, find } from "../ui/dom";
 import { leaderOf, type Choice, type Entry, type Frame, type Replica } from "./frame";
 
 /** In rem, as in style.css. */
-const widths = { number: 2.1, index: 2.9, values: 4, minEntry: 1.85, maxEntry: 5.6 };
+const widths = { number: 2.1, indexes: 10.3, values: 4, minEntry: 1.85, maxEntry: 5.6 };
 
 function entryCell(entry: Entry, isCommitted: boolean): HTMLElement {
   const cell = element("div", `entry${isCommitted ? " committed" : ""}${entry.change ? " members" : ""}`);
@@ -38,12 +38,17 @@ export function drawLogs(frame: Frame, choice: Choice): void {
   const leader = choice.is_deliberate && replicas[choice.replica - 1].followers ? replicas[choice.replica - 1] : leaderOf(frame);
   const hasValues = replicas.some((replica) => replica.values.length > 0);
   const rem = parseFloat(getComputedStyle(document.documentElement).fontSize);
-  const room = table.clientWidth / rem - widths.number - 3 * widths.index - (hasValues ? widths.values : 0) - 0.5;
+  const room = table.clientWidth / rem - widths.number - widths.indexes - (hasValues ? widths.values : 0) - 0.5;
   const end = Math.max(...replicas.map(({ log, snapshot }) => log.at(-1)?.index ?? snapshot)) + 1; // the next index can be there
   const count = Math.max(1, Math.min(end, Math.floor(room / widths.minEntry)));
   const first = end - count + 1;
-  const width = Math.min(widths.maxEntry, room / count);
-  table.style.setProperty("--columns", `repeat(${count}, ${width}rem)`);
+  // A change of the members has the longest text, and the last column has only a marker.
+  const changes = new Set(replicas.flatMap(({ log }) => log.filter((entry) => entry.change).map((entry) => entry.index)));
+  const weights = Array.from({ length: count - 1 }, (_, i) => (changes.has(first + i) ? 1.7 : 1));
+  const share = (room - widths.minEntry) / weights.reduce((sum, weight) => sum + weight, 0);
+  const [width, isEven] = share < widths.minEntry ? [room / count, true] : [Math.min(widths.maxEntry, share), false];
+  const columns = weights.map((weight) => (isEven ? width : Math.min(widths.maxEntry, weight * width)));
+  table.style.setProperty("--columns", [...columns, widths.minEntry].map((column) => `${column}rem`).join(" "));
   table.className = `${hasValues ? "" : "no-values"} ${width < 2.6 ? "narrow" : width < 4 ? "tight" : ""}`;
 
   const row = (className: string, texts: (string | number)[], log: HTMLElement) => {

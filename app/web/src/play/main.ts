@@ -49,7 +49,9 @@ function bindButtons(): void {
   find("#open").addEventListener("click", () => find("#file").click());
   find("#play").addEventListener("click", () => playground.togglePlay());
   find("#show-help").addEventListener("click", () => help.showModal());
-  editor.addEventListener("focus", () => playground.pause());
+  on("restore", "click", async () => editor.restore());
+  editor.box.addEventListener("focus", () => playground.pause());
+  editor.box.addEventListener("input", () => playground.drawUndoButtons());
   addEventListener("resize", () => playground.draw(0));
   onThemeChange(() => void playground.enqueue(() => playground.drawTimeline()));
 }
@@ -83,7 +85,7 @@ function bindKeys(): void {
   const buttons: Record<string, string> = { b: "back", s: "step", p: "play", n: "next", "?": "show-help", ...(isLive && { w: "wait", r: "run", t: "show-timeline" }) };
   addEventListener("keydown", (event) => {
     const { key, target, ctrlKey, metaKey, altKey } = event;
-    if (key === "Enter" && target === editor && (ctrlKey || metaKey)) find("#reload").click();
+    if (key === "Enter" && target === editor.box && (ctrlKey || metaKey)) find("#reload").click();
     if (key === "Enter" && target === input("value")) find("#put").click();
     const isSliderKey = target === input("slider") && key.length > 1;
     if (ctrlKey || metaKey || altKey || help.open || isSliderKey || (target as Element).matches("input:not(#slider), textarea")) return;
@@ -100,7 +102,7 @@ function bindKeys(): void {
 
 async function start(): Promise<void> {
   const { lessons, own } = await source.texts();
-  Object.assign(playground, { lessons, own });
+  playground.lessons = lessons;
   const clusters = [
     ...[3, 5, 7, 9].map((count) => new Option(`${count} new replicas`, newCluster(count))),
     new Option("5 that send one entry at a time, as in figure 8", newCluster(5, "set one_entry_per_append yes\n")),
@@ -115,7 +117,7 @@ async function start(): Promise<void> {
   const visit = () => {
     const address = readAddress(lessons, !isLive);
     const text = address.text ?? (isLive ? own || newCluster(5) : lessons[0]);
-    return lessons.includes(text) && address.moment === undefined ? playground.start(text) : playground.visit(text, address);
+    return playground.visit(text, address);
   };
   addEventListener("hashchange", () => void playground.enqueue(visit));
   await visit();

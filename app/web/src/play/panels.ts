@@ -1,7 +1,7 @@
-// Draws the controls of a replica, the events, the list of messages and the clients' requests.
+// Draws the controls of a replica, the list of messages and the clients' requests.
 
 import { element, find } from "../ui/dom";
-import { isRefusal, leaderOf, targetOf, timeOut, toggleLink, typeOf, type Actions, type Choice, type ClientRequest, type Frame, type Message, type Narration } from "./frame";
+import { isRefusal, leaderOf, targetOf, timeOut, toggleLink, typeOf, type Actions, type Choice, type ClientRequest, type Frame, type Message } from "./frame";
 import { singleClick } from "./presses";
 
 /** @param id  lets the button keep the focus when it is drawn again */
@@ -20,7 +20,8 @@ function drawControls(frame: Frame, choice: Choice, actions: Actions): void {
   const offer = (id: string, label: string, statement: string, properties = {}) => button(id, label, singleClick(() => actions.run(statement)), { title: statement, ...properties });
   const isDown = role === "down";
   find("#chosen").textContent = `Replica ${number}${replica.vote ? `, voted for ${replica.vote}` : ""}`;
-  find("#values").textContent = replica.values.join(" ").length > 9 ? `Values at ${number}: ${replica.values.join(" ")}` : ""; // too long for their column
+  const title = frame.unlisted_keys > 0 ? `Values at ${number}, without ${frame.unlisted_keys} of the keys` : `Values at ${number}`;
+  find("#values").textContent = replica.values.join(" ").length > 7 || frame.unlisted_keys > 0 ? `${title}: ${replica.values.join(" ")}` : ""; // too long for their column
   find("#put").textContent = `Put at ${targetOf(frame, choice)}`;
   find("#get").textContent = `Get at ${targetOf(frame, choice)}`;
   find("#process").replaceChildren(
@@ -60,6 +61,8 @@ function messageDetails(message: Message): HTMLElement {
   const nameOf = (field: string) => (field === "commit" && typeOf(message) === "append_request" ? "leaderCommit" : (paperNames[field] ?? field));
   const fields = message.text.slice(typeOf(message).length).replace(/(\w+) (\d+)/g, (_, field: string, value: string) => `${nameOf(field)}=${value}`);
   const entries = (message.entries ?? []).map((entry) => element("p", "", `Entry ${entry.index} of term ${entry.term}: ${entry.text}`));
+  const count = Number(/ entries (\d+)/.exec(message.text)?.[1]);
+  if (message.entries && count > entries.length) entries.unshift(element("p", "", `The first ${entries.length} of ${count} entries:`));
   return Object.assign(holding(element("div"), ...(message.reason ? [element("p", "", message.reason)] : []), ...entries, element("code", "", fields)), { id: "fields" });
 }
 
@@ -68,7 +71,7 @@ function drawMessages(frame: Frame, choice: Choice, actions: Actions): void {
   find("#message-count").textContent = `(${count})`;
   const offer = (id: string, label: string, statement: string) => button(id, label, () => actions.run(statement), { title: statement, disabled: frame.message_count === 0 });
   find("#all-messages").replaceChildren(offer("deliver-these", "deliver these", "deliver all in flight"), offer("deliver-all", "and all replies", "deliver all"), offer("drop-all", "drop these", "drop all"));
-  find("#cuts").textContent = frame.cuts && `Cut (dashed): ${frame.cuts}`;
+  Object.assign(find("#cuts"), { textContent: frame.cuts && `Cut (dashed): ${frame.cuts}`, title: frame.cuts });
   find("#messages").replaceChildren(...frame.messages.flatMap((message, position) => {
     const { number, from, to, is_blocked } = message;
     const isChosen = number === choice.message;
@@ -97,72 +100,26 @@ function fateOf({ is_write, is_committed, was_logged, may_return, logs }: Client
   return was_logged ? "lost from every log. That is allowed: it was never committed, so no client got “ok”" : "not in any log";
 }
 
-const differences: Record<NonNullable<Narration["difference"]>, string> = {
-  pre_vote: "Pre-votes. In the paper, a replica whose timeout ends becomes a candidate at once. Troupe first asks whether it could win, so that a replica that is cut off does not keep raising its term.",
-  stickiness: "Stickiness. In figure 2, any request with a higher term deposes the leader. Here a replica sticks to its leader, and supports no candidate for one election timeout after hearing from it. Section 6 of the paper adds that rule for removed servers.",
-  check_quorum: "Check-quorum. In the paper, a leader that is cut off keeps its role until it sees a later term. Here it steps down once no majority has responded for an election timeout.",
-  commit_notice: "Commit notices. In the paper, followers learn the commit index from the next append. Troupe also has a short message for it, so that they can apply entries sooner.",
-  vote_commit: "Votes with a commit index. In the paper, a new leader learns which entries are committed only by committing one of its own term. In Troupe, a vote also carries the voter's commit index. That counts no copies: it passes on what an earlier leader has decided, and saves repeated replies.",
-  members: "Changes of members. Section 6 of the paper changes the members in two phases, with a joint consensus. Troupe follows the thesis, and changes one voter at a time.",
-};
-
-/** Makes one event of those that several replicas have had for the same reason, at the same time. Each replica's events keep their order. */
-export function merged(events: Narration[]): Narration[] {
-  const groups: { key: string; event: Narration; replicas: string[] }[] = [];
-  events.forEach((event, i) => {
-    const [, replica = "", rest = ` ${i}`] = /^(\d+)( .*)$/s.exec(event.text) ?? [];
-    const key = event.time.toFixed(3) + rest;
-    const position = groups.map((group) => group.key).lastIndexOf(key);
-    const equal = groups[position];
-    const goesOn = (one: string) => groups.slice(position + 1).some((later) => later.replicas.includes(one));
-    if (!equal || equal.replicas.includes(replica) || (goesOn(replica) && equal.replicas.some(goesOn))) {
-      groups.push({ key, event, replicas: [replica] });
-      return;
-    }
-    if (goesOn(replica)) groups.push(...groups.splice(position, 1));
-    equal.replicas.push(replica);
-  });
-  return groups.map(({ event, replicas }) => {
-    const all = replicas.sort((a, b) => Number(a) - Number(b));
-    return all.length === 1 ? event : { ...event, text: event.text.replace(/^\d+/, `Each of ${all.slice(0, -1).join(", ")} and ${all.at(-1)}`) };
-  });
-}
-
-/** @param events  oldest first; the last `fresh` of them have led to this moment */
-function drawEvents(events: Narration[], fresh: number): void {
-  const item = ({ time, text, difference }: Narration, className: string) => {
-    const [, act = text, reason = ""] = /^(.*?\banswers? .*?: .*?|.*?)(: .*)$/s.exec(text) ?? [];
-    const made = holding(element("li", className), element("time", "", time.toFixed(3)), " ", element("b", "", act), reason);
-    return difference && !className ? holding(made, element("p", "difference", differences[difference])) : made;
-  };
-  const [earlier, latest] = [events.slice(0, events.length - fresh), events.slice(events.length - fresh)].map((part) => merged(part).reverse());
-  const hasMain = latest.some((event) => !event.is_routine);
-  const isRoutine = (event: Narration) => hasMain && event.is_routine;
-  find("#events").replaceChildren(...latest.filter((event) => !isRoutine(event)).map((event) => item(event, "fresh")),
-    ...latest.filter(isRoutine).map((event) => item(event, "fresh routine")), ...earlier.map((event) => item(event, "")));
-  find("#events").scrollTop = 0;
-}
+/** Makes the reply's value visible if it is empty, or ends with a space. */
+const describeReply = (reply: string) => reply.replace(/(?<=^ok |^mismatch, found )(.* )?$/, (value) => (value ? `"${value}"` : "(no value)"));
 
 function drawRequests(frame: Frame, actions: Actions): void {
+  find("#request-count").textContent = frame.request_count > frame.requests.length ? `the newest ${frame.requests.length} of ${frame.request_count}` : "newest first";
   find("#requests").replaceChildren(...frame.requests.map((request, position) => {
     const { client, text, at, reply, replier } = request;
     const target = /^redirect to (\d+)$/.exec(reply)?.[1];
     const canFollow = target && client && Number(target) !== at && frame.requests.find((other) => other.client === client) === request;
     const answer = canFollow
       ? button(`follow-${position}`, reply, () => actions.run(`client ${client} retries at ${target}`), { className: "follow", title: "Follow the redirect" })
-      : reply === "" || Number(target) === at ? "no reply" : reply.replace(/ $/, " (no value)") + (replier === at ? "" : `, from ${replier}`);
+      : reply === "" || Number(target) === at ? "no reply" : describeReply(reply) + (replier === at ? "" : `, from ${replier}`);
     return holding(element("li"), element("span", "", `${client && `${client}: `}${text}${at ? ` at ${at}` : ""}`), holding(element("b"), answer), element("p", "hint", [fateOf(request, frame), silenceOf(request, frame)].filter(Boolean).join(". ")));
   }));
 }
 
-export function drawPanels(frame: Frame, events: Narration[], fresh: number, choice: Choice, actions: Actions): void {
+export function drawPanels(frame: Frame, choice: Choice, actions: Actions): void {
   drawControls(frame, choice, actions);
   drawMessages(frame, choice, actions);
   drawRequests(frame, actions);
-  drawEvents(events, fresh);
-  // The first events of a step can be out of view, so its notes have a place of their own.
-  const notes = events.slice(events.length - fresh).flatMap(({ difference }) => (difference ? [element("p", "difference", differences[difference])] : []));
-  find("#notes").replaceChildren(...notes);
   find("#time").textContent = `${frame.time.toFixed(3)} s`;
   find("#violations").hidden = frame.violations.length === 0;
   find("#violations").replaceChildren(...frame.violations.map((text) => element("p", "", `✕ Violated: ${text}`)));

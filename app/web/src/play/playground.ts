@@ -4,23 +4,25 @@
 import { element, find } from "../ui/dom";
 import { writeAddress, type Address } from "./address";
 import { Changes, isSame, type Position } from "./changes";
-import { targetOf, type Actions, type Choice, type Frame } from "./frame";
-import { lessonOf, placeIn, stagesOf, type Place } from "./lesson";
+import { Editor } from "./editor";
+import { drawEvents } from "./events";
+import { isAtRest, targetOf, withWinningVotes, type Actions, type Choice, type Frame } from "./frame";
+import { endOfStage, isLesson, openingOf, placeOf, stagesOf, titleOf, type Place } from "./lesson";
 import { drawLogs } from "./logs";
 import { drawPanels } from "./panels";
 import { afterPress } from "./presses";
 import { Ring } from "./ring";
 import { ask, type Source } from "./source";
-import { continues, endOf, linesOf, newCluster, operand, textAt, withStatement } from "./text";
+import { continues, endOf, linesOf, newCluster, normalized, operand, statementsOf, textAt, withStatement } from "./text";
 
 const welcome = "Click a replica to put a value, crash it or cut it off, or choose a lesson at the top. Nothing moves unless you step or play.";
-const maxShownEvents = 50;
 /** The program sends 200 frames at a time. Half of them precede the one that is needed. */
 const framesBefore = 100;
 
-export const editor = find<HTMLTextAreaElement>("#text");
+export const editor = new Editor();
 export const input = (id: string) => find<HTMLInputElement>(`#${id}`);
 const timeline = find<HTMLIFrameElement>("#timeline");
+const menu = find<HTMLSelectElement>("#start");
 const beat_ms = () => Number(input("speed").value);
 const sleep = (ms: number) => new Promise((done) => setTimeout(done, ms));
 
@@ -36,8 +38,8 @@ interface Period {
 
 interface ShowOptions {
   flight_ms?: number;
-  /** The editor's text when the action began. It is replaced unless the user has typed since. */
-  edited?: string;
+  /** The editor's text, if the drill was made from that. */
+  typed?: string;
   /** By default, the browser's history keeps the old address if work would be lost otherwise. */
   address?: "replace" | "leave";
 }
@@ -45,10 +47,8 @@ interface ShowOptions {
 export class Playground implements Actions {
   /** Those of the menu. */
   lessons: string[] = [];
-  /** The drill with which the program was started. It is shown like a lesson. */
-  own = "";
   private position?: Position;
-  /** The beginning of the drill that leads to the moment. The editor shows it, unless the user has changed it. */
+  /** The beginning of the drill that leads to the moment. */
   private text = "";
   private readonly choice: Choice = { replica: 1, is_deliberate: false, message: 0 };
   private readonly ring = new Ring(this);
@@ -66,18 +66,18 @@ export class Playground implements Actions {
     return this.position?.film.frames[this.position.moment - this.position.film.first];
   }
 
-  private placeOf(position?: Position): Place | undefined {
-    return position && placeIn([...this.lessons, this.own], position.film, position.moment, position.stage);
+  private get place(): Place | undefined {
+    return this.position && placeOf(this.position);
   }
 
-  /** Whether the run exists nowhere but in this page. */
+  /** Whether the drill exists nowhere but in this page. */
   private isWork({ film }: Position): boolean {
-    return film.lines.length > 1 && ![...this.lessons, this.own].includes(film.text);
+    return ![...menu.options].some((option) => option.value === film.text);
   }
 
   /** The index of the lesson that comes next, if one has just ended. */
   private get followingLesson(): number | undefined {
-    const place = this.placeOf(this.position);
+    const { place } = this;
     const index = place && place.next === undefined ? this.lessons.indexOf(place.lesson) : -1;
     return index < 0 ? undefined : (index + 1) % this.lessons.length;
   }
@@ -99,33 +99,41 @@ export class Playground implements Actions {
     }));
   }
 
-  /** Runs a text, and returns its end. The beginning of a lesson brings its rest along, for the slider. */
-  private async locate(text: string): Promise<Position> {
-    const lesson = lessonOf([...this.lessons, this.own], text);
-    const film = lesson?.startsWith(text) ? await this.source.film(lesson, 0).catch(() => this.source.film(text)) : await this.source.film(text);
-    if (film.text !== lesson) return { film, moment: film.lines.length - 1, fresh_from: 0 };
-    return { film, moment: endOf(film, text), stage: stagesOf(lesson).indexOf(text), fresh_from: 0 };
+  /** Runs a text, and returns its end. The beginning of a lesson brings its rest along, for the slider.
+   * @param lesson  from which the text comes, if any */
+  private async locate(text: string, lesson?: string): Promise<Position> {
+    const isInLesson = lesson?.startsWith(text) === true;
+    const film = await (isInLesson ? this.source.film(lesson!, 0) : this.source.film(text));
+    if (!isInLesson) return { film, lesson, moment: film.lines.length - 1, fresh_from: Infinity };
+    const stage = stagesOf(film.text).indexOf(text);
+    return stage < 0 ? { film, lesson: film.text, moment: endOf(film, text), fresh_from: Infinity } : endOfStage(film, stage);
   }
 
-  /** Shows the end of a text, as a change that Back undoes. If the text fails, this throws, and nothing changes. */
-  private async load(text: string, flight_ms = 0): Promise<void> {
+  /** Runs a whole drill, and returns its end. It is a lesson by its own captions, whichever other one it resembles. */
+  private locateOwn(text: string): Promise<Position> {
+    return this.locate(text, this.lessons.includes(text) || isLesson(text) ? text : undefined);
+  }
+
+  /** Runs a whole drill, and returns where it opens: a lesson at its first stage, and any other drill at its end. */
+  private async locateOpening(text: string): Promise<Position> {
+    const end = await this.locateOwn(text);
+    return end.lesson === undefined ? end : { ...endOfStage(end.film, 0), moment: openingOf(end.film) };
+  }
+
+  /** Shows another run, as a change that Back undoes. */
+  private async change(position: Position, options?: ShowOptions): Promise<void> {
     if (this.playing?.until !== undefined) this.pause();
-    const [before, edited] = [this.position, editor.value];
-    const goesOn = this.text !== "" && text.startsWith(this.text.replace(/step( \d+)?\n$/, "step"));
-    await this.show({ ...(await this.locate(text)), fresh_from: goesOn ? this.frame!.event_count : 0 }, { flight_ms, edited });
+    const before = this.position;
+    await this.show(position, options);
     if (before && !isSame(before, this.position)) this.changes.add({ before, after: this.position! });
   }
 
-  /** Starts a lesson from its first stage, or a new cluster. Back then returns only to work of the user's own. */
+  /** Starts a drill of the menu. Back then returns only to work of the user's own. */
   async start(text: string): Promise<void> {
     const before = this.position;
-    const isLesson = [...this.lessons, this.own].includes(text);
-    const first = isLesson ? stagesOf(text)[0] : text;
-    const position = await this.locate(first);
-    // A saved run has all its actions in the first paragraph.
-    const isOver = isLesson && position.moment === position.film.lines.length - 1;
+    const position = await this.locateOpening(text);
     Object.assign(this.choice, { is_deliberate: false, message: 0 });
-    await this.show(isOver ? { ...position, moment: 0 } : position);
+    await this.show(position.lesson === undefined ? { ...position, moment: 0 } : position);
     if (before && this.isWork(before)) this.changes.add({ before, after: this.position! });
   }
 
@@ -136,40 +144,59 @@ export class Playground implements Actions {
     this.changes.add({ before, after: this.position! });
   }
 
+  /** Runs what the user has typed into the editor. If that fails, this throws, and nothing changes. */
   async reload(): Promise<void> {
-    if (editor.value !== this.text) await this.load(editor.value);
+    if (!editor.isEdited) return;
+    const typed = editor.box.value;
+    await this.change(this.afterEdit(await this.locateOwn(normalized(typed))), { typed });
+  }
+
+  /** Where an edited drill is shown: at the same moment if only its comments differ, at the same stage if it is the
+   * same lesson, and otherwise at its end. */
+  private afterEdit(end: Position): Position {
+    const { position, place } = this;
+    if (!position) return end;
+    const { text } = end.film;
+    if (statementsOf(text) === statementsOf(position.film.text)) return { ...position, film: end.film, lesson: end.lesson };
+    const isSameLesson = place && !place.hasLeft && end.lesson !== undefined && titleOf(text) === titleOf(place.lesson);
+    if (isSameLesson) return endOfStage(end.film, Math.min(place.stage, end.stage!));
+    return text.startsWith(this.text) ? { ...end, fresh_from: this.frame!.event_count } : end;
   }
 
   /** Shows the drill of a file. */
   open(text: string): Promise<void> {
-    return this.showValidPart(text, (part) => this.load(part));
+    return this.showValidPart(normalized(text), (whole) => this.locateOpening(whole), (position) => this.change(position));
   }
 
   /** Shows what the address names, and leaves the address as it is. */
-  visit(text: string, { moment = Infinity, stage }: Address): Promise<void> {
+  visit(text: string, { left, moment, stage }: Address): Promise<void> {
     this.pause();
-    return this.showValidPart(text, async (part) => {
-      const end = await this.locate(part);
-      await this.show({ ...end, moment: Math.min(moment, end.moment), stage }, { address: "leave" });
-    });
+    const locateWhole = async () => {
+      if (left === undefined && moment === undefined) return this.locateOpening(text);
+      const end = await (left === undefined ? this.locateOwn(text) : this.locate(text, left));
+      const position = { ...end, moment: Math.min(moment ?? Infinity, end.moment), stage, fresh_from: Infinity };
+      const place = placeOf(position);
+      return place && !place.hasLeft ? { ...endOfStage(end.film, place.stage), moment: position.moment } : position;
+    };
+    return this.showValidPart(text, locateWhole, (position) => this.show(position, { address: "leave" }));
   }
 
   /** If the text fails, this leaves it in the editor, shows the state before the line at fault, and throws. */
-  private async showValidPart(whole: string, showText: (text: string) => Promise<void>): Promise<void> {
-    const text = whole.replaceAll("\r", "");
+  private async showValidPart(text: string, locateWhole: (text: string) => Promise<Position>, show: (position: Position) => Promise<void>): Promise<void> {
     try {
-      await showText(text);
+      await show(await locateWhole(text));
     } catch (error) {
       const { message } = error as Error;
       const line = Number(/ Line (\d+):/.exec(message)?.[1] ?? 0);
-      if (line > 1) await showText(linesOf(text).slice(0, line - 1).join("")).catch(() => undefined);
-      if (!this.position) await showText(newCluster(5)).catch(() => undefined);
-      editor.value = text;
-      throw new Error(message.replace("Nothing has changed. ", ""));
+      const showEnd = (part: string) => this.locateOwn(part).then(show).catch(() => undefined);
+      if (line > 1) await showEnd(linesOf(text).slice(0, line - 1).join(""));
+      if (!this.position) await showEnd(newCluster(5));
+      editor.replace(text);
+      throw new Error(message.replace("Nothing has changed. ", ""), { cause: error });
     }
   }
 
-  private async show(position: Position, { flight_ms = 0, edited = editor.value, address }: ShowOptions = {}): Promise<void> {
+  private async show(position: Position, { flight_ms = 0, typed, address }: ShowOptions = {}): Promise<void> {
     const { moment } = position;
     const hasFrame = moment >= position.film.first && moment < position.film.first + position.film.frames.length;
     const film = hasFrame ? position.film : await this.source.film(position.film.text, Math.max(0, moment - framesBefore));
@@ -177,13 +204,11 @@ export class Playground implements Actions {
     // The user has acted on the picture that this beat would replace.
     if (this.beatOf && (this.beatOf !== this.playing || this.queued > 1)) return;
     const losesWork = this.position !== undefined && this.isWork(this.position) && !continues(film, this.position.film);
-    const place = this.placeOf({ ...position, film });
+    const place = placeOf({ ...position, film });
     this.position = { ...position, film, stage: place?.hasLeft ? undefined : place?.stage };
     this.text = textAt(film, moment, this.frame!);
-    if (editor.value === edited && edited !== this.text) {
-      editor.value = this.text;
-      editor.scrollTop = editor.scrollHeight;
-    }
+    editor.show(film.text, typed);
+    editor.point(this.text);
     this.draw(flight_ms);
     if (address !== "leave" && !input("slider").matches(":active")) this.remember(losesWork && !address);
     await this.drawTimeline();
@@ -194,9 +219,12 @@ export class Playground implements Actions {
     if (this.position) writeAddress(this.position, this.lessons, keepsOld);
   }
 
-  append(statement: string): Promise<void> {
+  /** Cuts the drill at this moment, and adds a statement. What the user has typed into the editor runs first. */
+  async append(statement: string): Promise<void> {
+    await this.reload();
     const isFlight = /^(step|deliver|duplicate|client|timeout|campaign|wait|add|promote|remove)\b/.test(statement);
-    return this.load(withStatement(editor.value, statement), isFlight ? 0.8 * beat_ms() : 0);
+    const end = await this.locate(withStatement(this.text, statement), this.position?.lesson);
+    await this.change({ ...end, fresh_from: this.frame?.event_count ?? 0 }, { flight_ms: isFlight ? 0.8 * beat_ms() : 0 });
   }
 
   run(statement: string): void {
@@ -220,9 +248,9 @@ export class Playground implements Actions {
   }
 
   /** Moves within the run, and keeps what the user has typed into the editor. After that, Back no longer undoes a return to the middle of a lesson. */
-  private move(to: Omit<Position, "film">, flight_ms = 0): Promise<void> {
+  private move(to: Omit<Position, "film" | "lesson">, flight_ms = 0): Promise<void> {
     if (this.position!.stage) this.changes.forget(this.position!);
-    return this.show({ ...to, film: this.position!.film }, { flight_ms, edited: this.text });
+    return this.show({ ...to, film: this.position!.film, lesson: this.position!.lesson }, { flight_ms });
   }
 
   /** Moves to another moment of the same run. */
@@ -233,27 +261,32 @@ export class Playground implements Actions {
   }
 
   /** Moves to the next moment of the run or, at its end, runs the next event. */
-  step(count = 1): Promise<void> {
+  async step(count = 1): Promise<void> {
     const { film, moment = 0 } = this.position ?? {};
     if (moment + 1 < (film?.lines.length ?? 0) || this.source.isRecording) return this.seek(moment + 1, 0.8 * beat_ms());
+    if (this.frame && !editor.isEdited && isAtRest(this.frame)) throw new Error("Nothing can happen, because every voter is down or paused. Restart or resume one.");
     return this.append(count > 1 ? `step ${count}` : "step");
   }
 
-  /** Undoes the change that has led here. Otherwise, goes back by a stage of the lesson, a moment, or a statement. */
+  /** Sets typed text aside, or undoes the change that has led here. Otherwise, goes back by a stage of the lesson, a moment, or a statement. */
   async back(): Promise<void> {
     this.pause();
     const { position, changes } = this;
-    if (editor.value !== this.text || !position) return void (editor.value = this.text);
+    if (editor.isEdited || !position) return editor.replace();
     const { film, moment, stage } = position;
     const undoing: ShowOptions = changes.hasUndone ? { address: "replace" } : {}; // the history has the longest run already
     if (changes.canUndo(position)) return this.show(changes.undo(), undoing);
-    if (stage) {
-      const [start, end] = [stage - 2, stage - 1].map((i) => (i < 0 ? -1 : endOf(film, this.placeOf(position)!.stages[i])));
-      return this.move({ moment: end, stage: stage - 1, fresh_from: start < 0 ? 0 : (film.frames[start - film.first]?.event_count ?? Infinity) });
-    }
+    if (stage) return this.move(endOfStage(film, stage - 1));
+    if (this.isAtOpening) return;
     if (stage === 0 || moment < film.lines.length - 1) return this.seek(moment - 1);
-    await this.show(await this.locate(film.previous_text), undoing);
+    await this.show(await this.locate(film.previous_text, position.lesson), undoing);
     if (!isSame(this.position, position)) changes.addUndone({ before: this.position!, after: position });
+  }
+
+  /** Whether nothing comes before this position, except for the setup of a lesson. */
+  private get isAtOpening(): boolean {
+    const { film, moment, stage } = this.position!;
+    return !stage && (moment === 0 || (stage === 0 && moment === openingOf(film)));
   }
 
   async redo(): Promise<void> {
@@ -264,7 +297,7 @@ export class Playground implements Actions {
   /** The opposite of `back`. At the end of the run, it goes on to the next lesson, or runs the next event. */
   forward(): Promise<void> {
     if (this.position && this.changes.canRedo(this.position)) return this.redo();
-    const place = this.placeOf(this.position);
+    const { place } = this;
     if (place?.next !== undefined && !place.hasLeft) return this.next();
     this.pause();
     return this.followingLesson === undefined ? this.step() : this.startFollowingLesson();
@@ -272,14 +305,13 @@ export class Playground implements Actions {
 
   /** Plays the next step of the lesson. If one is still playing, this goes to its end instead. */
   async next(): Promise<void> {
-    const { position } = this;
-    const place = this.placeOf(position);
+    const { position, place } = this;
     const isPlaying = this.playing?.until !== undefined;
     this.pause();
     if (place?.next === undefined || !position) return;
     const { next: stage, stages } = place;
     this.choice.is_deliberate = false;
-    if (position.film.text !== place.lesson) return this.load(stages[stage]);
+    if (place.hasLeft) return this.change(await this.locate(stages[stage], place.lesson));
     const until = endOf(position.film, stages[stage]);
     const fresh_from = isPlaying ? position.fresh_from : this.frame!.event_count;
     const advance = (moment = this.position!.moment + 1) => this.move({ moment: Math.min(moment, until), stage, fresh_from }, 0.8 * beat_ms());
@@ -287,10 +319,10 @@ export class Playground implements Actions {
     if (this.position!.moment < until) void this.play({ until }, advance, sleep(beat_ms()));
   }
 
-  /** Saves the whole run, whichever moment is shown. Without the program, there are no new expectations, but the text
-   * is still saved. */
+  /** Saves the editor's text, whichever moment is shown. If that fails to run, or the program has stopped, there are no
+   * new expectations, but the text is still saved. */
   async save(): Promise<void> {
-    let text = this.position && editor.value === this.text ? this.position.film.text : editor.value;
+    let text = editor.box.value;
     try {
       text = (await this.source.film(text)).saved_text;
     } finally {
@@ -346,30 +378,29 @@ export class Playground implements Actions {
     const focused = document.activeElement?.id;
     choice.replica = Math.min(choice.replica, frame.replicas.length);
     this.drawLesson(position, frame);
-    const end = frame.event_count - film.first_event;
-    const events = film.events.slice(Math.max(0, end - maxShownEvents), end);
-    this.ring.draw(frame, choice, flight_ms);
-    drawPanels(frame, events, Math.min(events.length, Math.max(0, frame.event_count - position.fresh_from)), choice, this);
+    const before = film.text === position.lesson ? film.frames[moment - film.first - 1] : undefined; // other films have one frame
+    this.ring.draw(withWinningVotes(frame, before), choice, flight_ms);
+    drawPanels(frame, choice, this);
+    drawEvents(film, frame, position.fresh_from);
     drawLogs(frame, choice);
     Object.assign(input("slider"), { max: String(film.lines.length - 1), ariaValueText: `moment ${moment} of ${film.lines.length - 1}` });
     if (!input("slider").matches(":active")) input("slider").value = String(moment);
-    find("#drill-note").textContent = moment < film.lines.length - 1 ? "up to this moment; Save has all" : "what you did, as a test";
     if (focused) document.getElementById(focused)?.focus({ preventScroll: true });
   }
 
-  private drawUndoButtons(): void {
+  drawUndoButtons(): void {
     const { position, changes } = this;
-    input("back").disabled = !position || (!changes.canUndo(position) && position.moment === 0 && !position.stage);
+    input("back").disabled = !editor.isEdited && (!position || (!changes.canUndo(position) && this.isAtOpening));
     input("redo").disabled = !position || !changes.canRedo(position);
   }
 
   private drawLesson(position: Position, frame: Frame): void {
-    const [place, following] = [this.placeOf(position), this.followingLesson];
-    find("#caption").replaceChildren(element("b", "", place?.heading), " ", place?.caption ?? (frame.time === 0 ? `Press Play to watch an election. ${welcome}` : welcome));
+    const [place, following] = [this.place, this.followingLesson];
+    find("#caption").replaceChildren(element("b", "", place?.heading), " ", place?.caption ?? (frame.time === 0 ? `Press Play to watch an election. ${welcome}` : welcome),
+      ...(place?.progress ? [" ", element("i", "", place.progress)] : []));
     Object.assign(find("#next"), { hidden: place?.next === undefined, textContent: place?.hasLeft ? "Return to the lesson" : "Next ›" });
     Object.assign(find("#next-lesson"), { hidden: following === undefined, textContent: following ? `Lesson ${following + 1} ›` : "From the start ›" });
     // The arrow keys in the menu go on from the selected option.
-    const menu = find<HTMLSelectElement>("#start");
     menu.selectedIndex = Math.max(0, [...menu.options].findIndex((option) => option.value === position.film.text));
   }
 }

@@ -2,6 +2,7 @@
 
 import { find } from "../ui/dom";
 import type { Film } from "./frame";
+import { normalized } from "./text";
 
 export interface Source {
   readonly isRecording: boolean;
@@ -23,7 +24,7 @@ export async function ask(path: string, body?: string): Promise<string> {
 const program: Source = {
   isRecording: false,
   async texts() {
-    const [all, own] = (await Promise.all([ask("lessons"), ask("drill")])).map((text) => text.replaceAll("\r", "").replace(/[^\n]$/, "$&\n"));
+    const [all, own] = (await Promise.all([ask("lessons"), ask("drill")])).map(normalized);
     return { lessons: all.split("---\n").filter(Boolean), own };
   },
   film: async (text, first) => JSON.parse(await ask(first === undefined ? "frame" : `frames/${first}`, text)),

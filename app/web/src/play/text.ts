@@ -4,6 +4,12 @@ import type { Film, Frame } from "./frame";
 
 export const newCluster = (replicas: number, setup = "") => `start ${replicas} replicas\n${setup}set replication all\n`;
 
+/** A text as the program returns it. */
+export const normalized = (text: string) => text.replaceAll("\r", "").replace(/[^\n]$/, "$&\n");
+
+/** A drill without its comments and blank lines. */
+export const statementsOf = (text: string) => text.split("\n").map((line) => /^(?:"[^"]*"|[^#])*/.exec(line)![0].trim()).filter(Boolean).join("\n");
+
 export const linesOf = (text: string) => text.match(/[^\n]*\n/g) ?? [];
 
 /** The last moment of the film that belongs to this beginning of its text. */
