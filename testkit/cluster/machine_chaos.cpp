@@ -132,8 +132,9 @@ chaos::run_result run_trial(const trial& run, const std::string& path = {}) {
   plan.setup.description = fmt::format("{}; {}", describe_replay(run), describe_trace(path));
   if (path.empty())
     return chaos::run_schedule(plan);
-  trace_file file(path, plan.seed, plan.setup.replicas, actors::virtual_epoch);
-  auto result = chaos::run_schedule(plan, nullptr, &file.recorder());
+  cluster_trace file([] { return actors::virtual_epoch; }, nullptr);
+  file.open(path, plan.seed, plan.setup.replicas);
+  auto result = chaos::run_schedule(plan, nullptr, file.recorder());
   file.flush();
   return result;
 }

@@ -4,6 +4,7 @@
 // Unstable: this header, and those that it includes, may change in any release.
 
 #include "actors/json/codec.hpp"
+#include "actors/state/wrapped_state.hpp"
 #include "testkit/check/replay/upgrade_checker.hpp"
 #include "testkit/cluster/clients/reply_checker.hpp"
 

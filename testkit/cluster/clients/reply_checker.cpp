@@ -144,7 +144,7 @@ state_invariant reply_checker::invariant_for(const replay::recorded_run& run) co
   if (class_of(*machine) != class_of(*initial_state_) ||
       (typed && !typed::basic_machine::running(*machine, typed->described())))
     return nullptr;
-  return std::ref(invariant_);
+  return [this](state_machine& checked) { return invariant_(checked); };
 }
 
 /// The replicas apply an entry at almost the same real time, and so do the instances of `check_machine`. Only
