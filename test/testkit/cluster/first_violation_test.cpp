@@ -77,7 +77,7 @@ TEST_CASE("first violation: an incomplete snapshot is reported if it comes befor
 
 TEST_CASE("first violation: course replicas report the invariant before the wrong replies that follow") {
   testkit::test_cluster cluster(
-      {.wire = testkit::wire_format::course_json, .make_state = make_text, .invariant = audit});
+      {.make_state = make_text, .wire = testkit::wire_format::course_json, .invariant = audit});
   for (const auto* const name : {"ADD", "PEEK", "ADD", "SPOIL"})
     cluster.execute(command{name});
   const auto violations = cluster.verify();
