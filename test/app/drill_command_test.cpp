@@ -197,7 +197,7 @@ TEST_CASE("troupe-sim drill: at a prompt, Left moves by characters, Ctrl-C drops
 
 TEST_CASE("troupe-sim drill: at a prompt, a tab separates words") {
   const temp_directory dir;
-  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  const file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
   REQUIRE(::unlockpt(terminal.get()) == 0);
   process drill({TROUPE_SIM, "drill", "-"}, dir.path(), {.in = ::ptsname(terminal.get())});
   drill.await_output("drill> ");
@@ -209,7 +209,7 @@ TEST_CASE("troupe-sim drill: at a prompt, a tab separates words") {
 
 TEST_CASE("troupe-sim drill: at a prompt, Ctrl-Z restores the terminal, and the line goes on after fg") {
   const temp_directory dir;
-  const sim::file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
+  const file_descriptor terminal(::posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC));
   REQUIRE(::unlockpt(terminal.get()) == 0);
   const auto type = [&](std::string_view keys) {
     REQUIRE(::write(terminal.get(), keys.data(), keys.size()) == std::ssize(keys));
