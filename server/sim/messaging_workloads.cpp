@@ -72,7 +72,7 @@ task leave_while_blocked(conversation self) {
                                       to_string(self.node)));
 }
 
-task consume(conversation self) {
+task wait_for_data(conversation self) {
   using enum consumer_kind;
   auto& context = self.context;
   const auto kind = one_of(self.rng, {list, two_lists, move, sorted_set, group, group, stream});
@@ -129,7 +129,8 @@ task run_produce(conversation self) {
 
 task run_consume(conversation self) {
   constexpr double leaving_share = 0.25;
-  return self.rng.bernoulli(leaving_share) ? leave_while_blocked(std::move(self)) : consume(std::move(self));
+  return self.rng.bernoulli(leaving_share) ? leave_while_blocked(std::move(self))
+                                           : wait_for_data(std::move(self));
 }
 
 task run_pause_clients(conversation self) {
