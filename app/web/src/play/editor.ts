@@ -60,7 +60,7 @@ export class Editor {
    * @param past  the beginning of the drill that has led to the picture */
   point(past: string): void {
     const { box, drill } = this;
-    this.note = past === drill ? "" : `the picture is at line ${past.split("\n").length - 1}`;
+    this.note = past === drill ? "" : `shown up to line ${past.split("\n").length - 1}`;
     if (!this.isEdited && document.activeElement !== box) {
       box.value = past; // a text area does not tell where its wrapped lines are
       const top = box.scrollHeight - box.clientHeight;

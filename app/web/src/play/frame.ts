@@ -21,7 +21,7 @@ export interface Replica {
   log: Entry[];
   /** What is left of its election timeout. */
   timer?: number;
-  /** Only while it campaigns. */
+  /** Only while it campaigns, unless `withWinningVotes` adds them. */
   votes?: { number: number; answer: "granted" | "refused" | "pending" }[];
   /** Only on a leader. */
   followers?: { number: number; next: number; match: number }[];

@@ -43,8 +43,8 @@ export function drawLogs(frame: Frame, choice: Choice): void {
   const count = Math.max(1, Math.min(end, Math.floor(room / widths.minEntry)));
   const first = end - count + 1;
   // A change of the members has the longest text, and the last column has only a marker.
-  const changes = new Set(replicas.flatMap(({ log }) => log.filter((entry) => entry.change).map((entry) => entry.index)));
-  const weights = Array.from({ length: count - 1 }, (_, i) => (changes.has(first + i) ? 1.7 : 1));
+  const changes = replicas.flatMap(({ log }) => log.filter((entry) => entry.change));
+  const weights = Array.from({ length: count - 1 }, (_, i) => Math.max(1, ...changes.filter((entry) => entry.index === first + i).map((entry) => entry.change!.length / "no-op".length)));
   const share = (room - widths.minEntry) / weights.reduce((sum, weight) => sum + weight, 0);
   const [width, isEven] = share < widths.minEntry ? [room / count, true] : [Math.min(widths.maxEntry, share), false];
   const columns = weights.map((weight) => (isEven ? width : Math.min(widths.maxEntry, weight * width)));
@@ -58,10 +58,10 @@ export function drawLogs(frame: Frame, choice: Choice): void {
   };
   const indexes = element("div", "log");
   indexes.append(...Array.from({ length: count }, (_, i) => element("span", "", String(first + i))));
-  table.replaceChildren(row("row heading", ["", "commit", "next▲", "match●", "values"], indexes), ...replicas.map((replica) => {
+  table.replaceChildren(row("row heading", ["", "commit", "next", "match", "values"], indexes), ...replicas.map((replica) => {
     const progress = leader?.followers?.find((follower) => follower.number === replica.number);
     const texts = [replica.number, replica.role === "down" ? "" : replica.commit, progress?.next ?? "", progress?.match ?? "", replica.values.join(" ")];
     return row(`row ${replica.role} ${replica.membership}`, texts, drawLog(replica, progress, first, count));
   }));
-  find("#log-note").textContent = [leader && `Next and match are those of leader ${leader.number}.`, first > 1 && `Entries before ${first} are out of view.`].filter(Boolean).join(" ");
+  find("#log-note").textContent = [leader && `Next (▲) and match (●) are those of leader ${leader.number}.`, first > 1 && `Entries before ${first} are out of view.`].filter(Boolean).join(" ");
 }
