@@ -224,7 +224,7 @@ TEST_CASE("troupe-sim drill: at a prompt, Ctrl-Z restores the terminal, and the 
                 dir.path(), {.in = ::ptsname(terminal.get())});
   shell.await_output("drill> ");
   type("start 3 replicas\nput x=");
-  shell.await_output("put x=");
+  shell.await_output("drill> put x=");
   type("\x1A");
   shell.await_output("stopped");
   REQUIRE(reads_whole_lines());
