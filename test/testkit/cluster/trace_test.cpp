@@ -181,9 +181,12 @@ TEST_CASE("trace: neither verify nor the history of a trace takes a stale read t
   cluster.isolate({behind});
   cluster.put("k", "new");
   cluster.run_for(1s);
-  CHECK(cluster.read_stale(behind, {"GET", "k"}).value == "old");
-  CHECK(cluster.read_stale(behind, {"DEL", "k"}).outcome == outcome::no_effect);
-  CHECK_THROWS_AS(cluster.read_stale(behind, {}), testkit::usage_error);
+  const auto read_stale = [&](const command& cmd) {
+    return *cluster.await(cluster.begin_stale_read(behind, cmd)).reply;
+  };
+  CHECK(read_stale({"GET", "k"}).value == "old");
+  CHECK(read_stale({"DEL", "k"}).outcome == outcome::no_effect);
+  CHECK_THROWS_AS(read_stale({}), testkit::usage_error);
   CHECK(cluster.get("k") == "new");
   CHECK(cluster.verify().empty());
   recorder.end(cluster.now());
@@ -275,13 +278,13 @@ TEST_CASE("trace: the report of a failed chaos run names a trace that contains t
   const auto path = sim::trace_path_for_seed("folder/runs.jsonl", plan.seed);
   CHECK(path == "folder/runs-3.jsonl");
   const auto report =
-      sim::describe_failure(plan, run, {"troupe-sim chaos --seed 3 --runs 1", "  a line", path, "", ""});
+      sim::describe_failure(plan.seed, run, {"troupe-sim chaos --seed 3 --runs 1", "  a line", path, "", ""});
   CHECK(report.starts_with("seed 3 FAILED: every request eventually completes"));
   CHECK(report.find("\nreplay: troupe-sim chaos --seed 3 --runs 1\n") != report.npos);
   CHECK(report.ends_with("\ntrace: folder/runs-3.jsonl"));
-  CHECK(sim::describe_failure(plan, run, {"", "", path, "folder/runs-3.html", ""})
+  CHECK(sim::describe_failure(plan.seed, run, {"", "", path, "folder/runs-3.html", ""})
             .ends_with("\ntrace: folder/runs-3.jsonl\nreport: folder/runs-3.html"));
-  CHECK(sim::describe_failure(plan, run, {"", "", "", "", ""}).find("\ntrace: ") == std::string::npos);
+  CHECK(sim::describe_failure(plan.seed, run, {"", "", "", "", ""}).find("\ntrace: ") == std::string::npos);
 }
 
 } // namespace troupe::test::cluster_trace_test
