@@ -26,12 +26,11 @@ struct crash_fault {
     if (!fault.setup.durable || fault.number % 2 != 0)
       return cluster.crash(id);
     cluster.crash_in_write(id, 1 + fault.number / 2 % 7);
-    cluster.schedule_at(cluster.now() + 50ms,
-                        [&fault, id, incarnation = cluster.internals().at(id).incarnation()] {
-                          if (fault.is_active && fault.cluster.internals().at(id).incarnation() ==
-                                                     incarnation) // the disk has stayed idle
-                            fault.cluster.crash(id);
-                        });
+    const auto& target = cluster.internals().at(id);
+    cluster.schedule_at(cluster.now() + 50ms, [&fault, &target, id, incarnation = target.incarnation()] {
+      if (fault.is_active && target.incarnation() == incarnation) // the disk has stayed idle
+        fault.cluster.crash(id);
+    });
   }
   void affect(conditions::machine& machine) const { machine.is_stopped = true; }
   void release(const injected_fault& fault, replica_id id) const {
