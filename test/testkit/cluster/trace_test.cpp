@@ -277,14 +277,15 @@ TEST_CASE("trace: the report of a failed chaos run names a trace that contains t
 
   const auto path = sim::trace_path_for_seed("folder/runs.jsonl", plan.seed);
   CHECK(path == "folder/runs-3.jsonl");
-  const auto report =
-      sim::describe_failure(plan.seed, run, {"troupe-sim chaos --seed 3 --runs 1", "  a line", path, "", ""});
+  const auto report = sim::describe_failure(plan.seed, plan.describe(), run,
+                                            {"troupe-sim chaos --seed 3 --runs 1", "  a line", path, "", ""});
   CHECK(report.starts_with("seed 3 FAILED: every request eventually completes"));
   CHECK(report.find("\nreplay: troupe-sim chaos --seed 3 --runs 1\n") != report.npos);
   CHECK(report.ends_with("\ntrace: folder/runs-3.jsonl"));
-  CHECK(sim::describe_failure(plan.seed, run, {"", "", path, "folder/runs-3.html", ""})
+  CHECK(sim::describe_failure(plan.seed, plan.describe(), run, {"", "", path, "folder/runs-3.html", ""})
             .ends_with("\ntrace: folder/runs-3.jsonl\nreport: folder/runs-3.html"));
-  CHECK(sim::describe_failure(plan.seed, run, {"", "", "", "", ""}).find("\ntrace: ") == std::string::npos);
+  CHECK(sim::describe_failure(plan.seed, plan.describe(), run, {"", "", "", "", ""}).find("\ntrace: ") ==
+        std::string::npos);
 }
 
 } // namespace troupe::test::cluster_trace_test
