@@ -2,6 +2,8 @@
 #include "testkit/cluster/machine_chaos.hpp"
 #include "testkit/cluster/test_cluster.hpp"
 
+#include <climits>
+
 namespace troupe::test::misuse_test {
 
 using namespace std::chrono_literals;

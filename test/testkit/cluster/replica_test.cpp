@@ -126,7 +126,7 @@ TEST_CASE("replica: a lagging follower catches up from a snapshot") {
     CHECK(replicas.put_ok(leader, fmt::format("k{}", i), "v"));
   replicas.heal();
   replicas.cluster.run_for(5s);
-  CHECK(replicas.cluster.value(lagging, "k7") == "v");
+  CHECK(replicas.local_value(lagging, "k7") == "v");
   replicas.cluster.crash(leader);
   CHECK(replicas.value(replicas.require_leader(), "k7") == "v");
 }
