@@ -45,8 +45,9 @@ pageTest("the browser's history keeps a run that a lesson, an action in its past
   const replacements = [() => startLesson(page, 2, 2), () => slideTo(page, 3).then(() => click(page, "#power")), () => click(page, "#back", "#back")];
   for (const replace of replacements) {
     await load(page, ownRun);
-    await reload(page);
     const [, end] = await slider(page);
+    await slideTo(page, end);
+    await reload(page);
     await replace();
     await reload(page);
     assert.notEqual((await slider(page))[1], end);
@@ -136,7 +137,7 @@ pageTest("the captions of the elections name the roles, the votes and the timeou
   await startLesson(page, 1);
   while (await page.isVisible("#next")) {
     await click(page, "#step");
-    if ((await text(page, "#caption")).includes("becomes a candidate")) assert.ok(await page.isVisible("#replica-1.candidate"));
+    if (/(It|1) becomes a candidate/.test(await text(page, "#caption"))) assert.ok(await page.isVisible("#replica-1.candidate"));
     if (/two of five|third/.test(await text(page, "#caption"))) assert.equal(await votes(), (await page.isVisible("#replica-1.leader")) ? 3 : 2);
   }
   await startLesson(page, 3);
@@ -221,7 +222,7 @@ test("an invalid address gets one clear error, keeps its text, and leaves the pa
       if (drill !== "# An election") assert.match(await text(page, "#error"), /^✕ (Nothing has changed\. )?Line \d: /, `${drill} before ${id}`);
       await click(page, id);
     }
-    if (drill.includes("nonsense")) assert.deepEqual([page.url(), (await drillOf(page)).endsWith("nonsense")], [url, true]);
+    if (drill.includes("nonsense")) assert.deepEqual([page.url(), (await drillOf(page)).endsWith("nonsense\n")], [url, true]);
     assert.deepEqual(errors.filter((error) => !error.includes("status of 422")), []);
     await page.close();
   }
