@@ -75,7 +75,7 @@ TEST_CASE("first violation: an incomplete snapshot is reported if it comes befor
   CHECK_MESSAGE(violation.starts_with("complete snapshots: ADD returns"), violation);
 }
 
-TEST_CASE("first violation: course replicas report the invariant before the wrong replies that follow") {
+TEST_CASE("first violation: course replicas also name the first command that breaks the invariant") {
   testkit::test_cluster cluster(
       {.make_state = make_text, .wire = testkit::wire_format::course_json, .invariant = audit});
   for (const auto* const name : {"ADD", "PEEK", "ADD", "SPOIL"})
