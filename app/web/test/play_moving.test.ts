@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Page } from "playwright-core";
-import { stagesOf } from "../src/play/lesson";
 import { openPage, text } from "./browser";
 import { browser, drillOf, heading, load, pageTest, press, program, reload, save, slider, slideTo } from "./play_suite";
 import { click, lessons, screen, simulator, startLesson, type } from "./playground";
@@ -149,8 +148,9 @@ pageTest("the captions of the elections name the roles, the votes and the timeou
 
 pageTest("on a projector, the logs of each lesson have letters of 12 pixels, and whole entries", async (page) => {
   await page.setViewportSize({ width: 1024, height: 768 });
-  for (const [i, lesson] of lessons.entries()) {
-    await startLesson(page, i + 1, stagesOf(lesson).length - 1);
+  for (const i of lessons.keys()) {
+    await startLesson(page, i + 1);
+    await slideTo(page, (await slider(page))[1]);
     const unreadable = await page.locator("#logs :is(span, b, .entry, .snapshot)").evaluateAll((all) => all
       .filter((e) => e.checkVisibility() && !e.matches(".values") && (parseFloat(getComputedStyle(e).fontSize) < 12 || e.scrollWidth > e.clientWidth + 1)).map((e) => e.textContent));
     assert.deepEqual(unreadable, [], `lesson ${i + 1}`);
