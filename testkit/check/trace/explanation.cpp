@@ -179,7 +179,7 @@ std::vector<fact> explain_failure(const timeline& timeline) {
 
 std::string format_facts(const std::vector<fact>& facts) {
   std::string lines;
-  for (const auto& [text, event] : facts)
+  for (const auto& [text, event, is_at_arrival] : facts)
     lines +=
         fmt::format("  {}{}\n", printable(text, text.size()), event == 0 ? "" : fmt::format(" (#{})", event));
   return lines;
