@@ -110,7 +110,7 @@ test("clients that use the same MID each have their own request", () => {
 });
 
 test("the caption of a failover gives the election's own reason, and not an earlier fault", () => {
-  const drill = temporaryFile("handover.txt", "start 5 replicas\nelect 1\nrun 500 ms\ncrash 5\nrun 2 s\ntransfer from 1 to 2\nrun 500 ms\n");
+  const drill = temporaryFile("handover.txt", "start 5 replicas\nelect 1\nrun 500 ms\ncrash 5\nrun 2 s\ntransfer from 1 to 2\nrun 500 ms\nexpect leader 2\n");
   return inspect(recordedReport("handover", `troupe-sim drill ${drill} --trace`).url, async (page) => {
     assert.equal(await text(page, "#caption"), "2 is leader at term 2: the leader 1 gave up, because it was asked to hand over to 2");
   });

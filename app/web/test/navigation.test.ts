@@ -78,7 +78,7 @@ test("a symbol that is typed with Option or AltGr is a shortcut, but Alt with a 
   }));
 
 test("in a drill, a key goes through the elections of one instant, and the table has the replicas' ids", () => {
-  const drill = temporaryFile("elections.txt", "start 3 replicas\nelect 1\nelect 2\nelect 3\n");
+  const drill = temporaryFile("elections.txt", "start 3 replicas\nelect 1\ndeliver all\nelect 2\ndeliver all\nelect 3\nexpect leader 3\n");
   return inspect(recordedReport("elections", `troupe-sim drill ${drill} --trace`).url, async (page) => {
     const leaders = [];
     for (const key of ["e", "e", "e", "Shift+E"]) {
