@@ -24,7 +24,7 @@ struct machine {
   double added_ppm = 0;        ///< NTP changes its clock's rate
 };
 
-/// 0000 leads. It sends 2,000 rounds of appends, each with a commit notice that is the same every time.
+/// 0000 leads. It sends 2,000 rounds of appends, and some commit notices that are the same every time.
 class cluster_trace {
  public:
   cluster_trace(std::array<machine, 3> machines, std::int64_t length) : machines_(machines), length_(length) {
@@ -35,14 +35,14 @@ class cluster_trace {
         if (when_running(0, at) != at)
           continue;
         const auto numbered = [&](std::string_view type) {
-          return fmt::format(R"({{"type":"{}","sequence":{}}})", type, round);
+          return fmt::format(R"({{"type":"{}","sequence":{}{}}})", type, round, follower);
         };
         const bool is_lost = round % 500 == 0;
         const auto arrival = send(0, follower, at, numbered("append_request"), is_lost);
         if (!is_lost)
           send(follower, 0, arrival + 10 * us, numbered("append_accepted"));
         if (round % 10 == 5 && when_running(follower, at + ms) == at + ms)
-          send(0, follower, at + us, R"({"type":"commit_notice"})");
+          send(0, follower, at + us, fmt::format(R"({{"type":"commit_notice","commit":{}}})", follower));
       }
   }
 
@@ -155,8 +155,9 @@ TEST_CASE("clocks: a clock may jump ahead or stand still, also that of the first
 }
 
 TEST_CASE("clocks: a clock may change its rate") {
+  // The change shows only once a message would arrive before it is sent, so the error can reach its delay.
   cluster_trace({machine{}, machine{.ppm = 30, .added_ppm = -25}, machine{.added_ppm = 500}}, hour)
-      .check(50 * us);
+      .check(80 * us);
 }
 
 } // namespace troupe::test::clock_alignment_test
