@@ -1,4 +1,4 @@
-// The rules of server/docs/internals/formats.md, tried with structs that a later version might have.
+// The rules of docs/internals/formats.md, tried with structs that a later version might have.
 
 #include "actors/disk/metadata_file.hpp"
 #include "server/cluster/log_payload.hpp"
