@@ -110,7 +110,7 @@ pageTest("the events have every vote of nine replicas, and their order survives 
   await reload(page);
   const listed = await events(page);
   assert.ok(listed.some((event) => /Each of (\d, ){6}\d and \d votes for/.test(event)), listed.join("\n"));
-  const positions = [/commits/, /becomes the leader/, /votes for \d/, /becomes a candidate/, /grants|would vote/, /asks for pre-votes/].map((act) => listed.findLastIndex((event) => act.test(event)));
+  const positions = [/commits/, /becomes the leader/, /votes for \d/, /becomes a candidate in/, /grants|would vote/, /asks for pre-votes/].map((act) => listed.findLastIndex((event) => act.test(event)));
   assert.deepEqual(positions, positions.toSorted((a, b) => a - b), listed.join("\n"));
   await click(page, ".replica.leader", "#power", "#run");
   const times = (await events(page)).map(parseFloat);
