@@ -146,11 +146,15 @@ void timeline::link_processes() {
           {record.begin, record.id});
     }
   }
-  const auto last_before = [](const std::vector<send_event>& list, std::int64_t time_ns) -> std::uint64_t {
+  const bool is_aligned =
+      std::ranges::any_of(files_, [&](const auto& file) { return file.clock != files_.front().clock; });
+  const auto last_before = [&](const std::vector<send_event>& list, std::int64_t time_ns) -> std::uint64_t {
     const auto after = std::partition_point(list.begin(), list.end(), [time_ns](const send_event& event) {
       return event.at <= time_ns + max_skew_ns;
     });
-    return after == list.begin() ? 0 : std::prev(after)->id;
+    if (after != list.begin())
+      return std::prev(after)->id;
+    return is_aligned && after->at <= time_ns + max_alignment_error_ns ? after->id : 0;
   };
   std::set<std::uint64_t> linked_inputs;
   for (auto& record : records_) {

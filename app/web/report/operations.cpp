@@ -78,7 +78,7 @@ void add_operations(tables& out, const trace::timeline& timeline, const trace::r
   column client{"op_client"}, kind{"op_kind"}, key{"op_key"}, written{"op_value"}, expected{"op_expected"},
       result{"op_result"}, call{"op_call", true}, done{"op_done", true}, sendings{"op_sendings"},
       point_time{"op_linearization_time", true}, point_row{"op_linearization_row"}, index{"op_index"},
-      outcomes{"op_outcome"}, untraced{"op_untraced"}, step_operation{"attempt_operation"},
+      outcomes{"op_outcome"}, untraced{"op_untraced"}, timed{"op_timed"}, step_operation{"attempt_operation"},
       step_row{"attempt_row"}, step_answer{"attempt_step"}, mid_operation{"mid_operation"},
       mid_text{"mid_text"}, delay{"op_delay", true}, delay_text{"op_delay_text"}, fields{"op_fields"},
       key_operation{"key_operation"}, key_text{"key_text"};
@@ -113,6 +113,7 @@ void add_operations(tables& out, const trace::timeline& timeline, const trace::r
     delay_text.add(out.strings.intern(delays[i].text));
     outcomes.add(static_cast<std::int64_t>(ending));
     untraced.add(asked.is_reply_untraced ? 1 : 0);
+    timed.add(asked.attempts.front().sending || asked.attempts.front().receipt ? 1 : 0);
     for (const auto& mid : asked.mids()) {
       mid_operation.add(number);
       mid_text.add(out.strings.intern(mid));
@@ -124,7 +125,7 @@ void add_operations(tables& out, const trace::timeline& timeline, const trace::r
     }
   }
   for (auto* col : {&client, &kind, &key, &written, &expected, &result, &call, &done, &sendings, &point_time,
-                    &point_row, &index, &outcomes, &untraced, &delay, &delay_text})
+                    &point_row, &index, &outcomes, &untraced, &timed, &delay, &delay_text})
     out.columns.push_back(std::move(*col));
   for (auto* col : {&step_operation, &step_row, &step_answer, &mid_operation, &mid_text, &fields,
                     &key_operation, &key_text})

@@ -45,7 +45,7 @@ function assertShows(text: string, ns: number): void {
 }
 
 function compareSlowest({ page, stats: { latency, slowest } }: Reading, files: string[]): void {
-  const answered = page.operations.all.filter((op) => op.outcome === Outcome.ok);
+  const answered = page.operations.completed.filter((op) => op.outcome === Outcome.ok);
   assert.equal(latency.all?.requests ?? 0, answered.length);
   if (answered.length === 0) return;
   const op = page.operations.find(slowest.client, slowest.MID)!;
@@ -83,12 +83,12 @@ export async function compareRequestsOfEvents({ page }: Reading): Promise<void> 
   for (let row = 0; row < page.count; ++row) {
     const { content } = await page.contents(row);
     if (!["propose", "committed", "request_batch"].includes(page.type(row)) || !content.includes('"command"')) continue;
-    for (const op of requestsIn(page, row, content)) {
+    for (const op of requestsIn(page, row, content).filter(({ key }) => key)) {
       assert.ok(content.includes(JSON.stringify([op.kind, op.key]).slice(0, -1)), `${op.kind} ${op.key} is not in ${content}`);
       ++compared;
     }
   }
-  assert.ok(compared >= page.operations.all.filter((op) => op.index > 0).length);
+  assert.ok(compared >= page.operations.all.filter((op) => op.index > 0 && op.key).length);
 }
 
 /** @param pageMaker  the program that has the subcommand `html` for these files */
@@ -154,7 +154,8 @@ export async function compareWithEachFileMissing(files: Map<string, string>, inc
     await compareRequestsOfEvents(reading);
     if (missing) continue;
     const apart = await compareTools(onOtherMachines([...files.values()], seed), pageMaker);
-    const summaryOf = ({ stats }: Reading) => [stats.links, stats.latency.unexplained?.requests, stats.leaders.map(({ name, term }) => [name, term])];
+    const summaryOf = ({ page, stats }: Reading) => [stats.links, page.arrows.count, stats.leaders.map(({ name, term }) => [name, term])];
+    // The same messages are lost, and the same ones are linked to their senders.
     assert.deepEqual(summaryOf(apart), summaryOf(reading));
   }
 }

@@ -69,7 +69,7 @@ export function buildTrace(rows: TestRow[], { leaders = [], pauses = [] }: Facts
   ["replica", "term", "first", "last", "inherited", "inferred", "reason"].forEach((name, i) => add(`leader_${name}`, leaders.map((period) => period[i] ?? 0), name === "term"));
   ["replica", "first", "last"].forEach((name, i) => add(`pause_${name}`, pauses.map((pause) => pause[i])));
   for (const name of ["row", "leader", "rival", "outage"]) add(`change_${name}`, []);
-  for (const name of ["client", "kind", "key", "fields", "value", "expected", "result", "linearization_row", "index", "outcome", "highlight", "sendings", "untraced"]) add(`op_${name}`, []);
+  for (const name of ["client", "kind", "key", "fields", "value", "expected", "result", "linearization_row", "index", "outcome", "highlight", "sendings", "untraced", "timed"]) add(`op_${name}`, []);
   for (const name of ["call", "done", "linearization_time"]) add(`op_${name}`, [], true);
   for (const name of ["attempt_operation", "attempt_row", "attempt_step", "mid_operation", "mid_text", "key_operation", "key_text", "carried_row", "carried_value"]) add(name, []);
   const header = JSON.stringify({

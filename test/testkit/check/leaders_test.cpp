@@ -59,10 +59,11 @@ class script {
 
 } // namespace
 
-TEST_CASE("leaders: one without a file leads from its first append until a follower gives it up") {
+TEST_CASE("leaders: one without a file leads from its first append until a follower loses it") {
   auto run = script().append(100, 0, 1, 1).append(3'000, 0, 2, 1);
   CHECK(run.changes() == "100 0000\n");
-  run.gives_up(3'100, 1, "connection_closed").gives_up(3'101, 2, "connection_closed").leads(3'122, 1, 2);
+  run.add(3'100, 1, "raft", "connection_closed", R"("content":{"peer":"0000"})");
+  run.gives_up(3'101, 2, "leader_silent").leads(3'122, 1, 2);
   CHECK(run.changes() == "100 0000\n"
                          "3100 the term of 0000 ended because its connection to 0001 closed\n"
                          "3122 0001\n");
@@ -76,6 +77,13 @@ TEST_CASE("leaders: one follower's doubt is no outage while another still gets a
 TEST_CASE("leaders: a late append does not bring a deposed leader back") {
   CHECK(script().append(100, 0, 1, 1).append(200, 2, 1, 2).append(300, 0, 1, 1).changes() ==
         "100 0000\n200 0002\n");
+}
+
+TEST_CASE("leaders: a node's pause shows even before its first tick") {
+  auto run = script().add(1, 0, "supervisor", "start", R"("content":{})").leads(10, 0, 1);
+  run.add(20, 0, "network", "peer_events", R"("content":{})");
+  CHECK(run.add(900, 0, "supervisor", "health_tick", R"("content":{})").changes() ==
+        "10 0000\n20 the leader 0000 was paused\n900 0000\n");
 }
 
 TEST_CASE("leaders: a server whose timer is late was paused, and is a rival only once it runs again") {

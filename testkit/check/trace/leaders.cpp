@@ -122,6 +122,9 @@ class append_reader {
   void add(const trace_record& record) {
     if (const auto append = record.kind == event_kind::message ? append_in(record) : std::nullopt)
       on_append(record, append->first, append->second);
+    if (is_open() && record.type == "connection_closed" &&
+        parse(record.content)["peer"].text == sightings_.back().period.leader)
+      close(record, fmt::format("its connection to {} closed", known_.name_of(record.replica)));
     if (is_open() && (record.kind == event_kind::note || !record.decisions.empty()) &&
         record.replica == sightings_.back().period.leader && !is_end_of_trace(record))
       if (auto reason = describe_own_end(record, known_); !reason.empty())
@@ -167,9 +170,7 @@ class append_reader {
     if (is_open() && changes_leadership(made.what) &&
         to_string(made.why.other) == sightings_.back().period.leader) {
       const auto follower = known_.name_of(record.replica);
-      if (made.why.kind == raft::because::connection_closed)
-        close(record, fmt::format("its connection to {} closed", follower));
-      else if (made.why.kind == raft::because::leader_silent)
+      if (made.why.kind == raft::because::leader_silent)
         close(record, fmt::format("{} got no more heartbeats from it", follower));
       else if (made.why.kind == raft::because::asked_by_leader)
         close(record, fmt::format("it handed over to {}", follower));

@@ -43,6 +43,8 @@ void infer_pauses(replica_activity& process, const timeline& run) {
         record->begin - previous->begin > longest.to - longest.from)
       longest = {{previous->begin, record->begin}, previous, record};
     previous = record;
+    if (record->type == "start" && record->to == "supervisor") // it sets the first timer
+      tick = record;
     if (record->type != (is_server ? "raft_tick" : "health_tick"))
       continue;
     // Several of a server's timers can be late after one pause.

@@ -56,6 +56,8 @@ export interface Operation {
   outcome: Outcome;
   /** It is `unanswered`, but the file that would have the reply is missing or cut off. */
   isReplyUntraced: boolean;
+  /** The trace has its sending or its receipt, and not only its reply. */
+  isTimed: boolean;
   /** 2 for the non-linearizable operation, 1 for the rest of the counterexample, 0 otherwise. */
   highlight: number;
   attempts: Attempt[];
@@ -98,7 +100,7 @@ function alignWithRows(trace: Records, op: Operation): void {
 export class Operations {
   readonly all: Operation[];
   readonly callTimes: Float64Array;
-  /** Operations with a reply, sorted by reply time. */
+  /** Operations with a latency, sorted by reply time. */
   readonly completed: Operation[];
   readonly replyTimes: Float64Array;
   readonly clientRows = new Map<string, ClientHistory>();
@@ -121,7 +123,7 @@ export class Operations {
     const [client, kind, key, fields, value, expected, result] = ["client", "kind", "key", "fields", "value", "expected", "result"].map(int32);
     const [call, done, linearizationTime] = ["call", "done", "linearization_time"].map(float64);
     const [linearizationRow, index, outcome, highlight] = ["linearization_row", "index", "outcome", "highlight"].map(int32);
-    const [sendings, untraced] = ["sendings", "untraced"].map(int32);
+    const [sendings, untraced, timed] = ["sendings", "untraced", "timed"].map(int32);
     const [delay, delayText] = [float64("delay"), int32("delay_text")];
     this.all = Array.from(client, (_, i) => ({
       number: i,
@@ -143,6 +145,7 @@ export class Operations {
       index: index[i],
       outcome: outcome[i],
       isReplyUntraced: untraced[i] === 1,
+      isTimed: timed[i] === 1,
       highlight: highlight[i],
       attempts: [],
       longestDelay: { time: delay[i], text: trace.text(delayText[i]) },
@@ -168,7 +171,7 @@ export class Operations {
     this.all.sort((a, b) => a.call - b.call);
     this.all.forEach((op, i) => (op.number = i));
     this.callTimes = Float64Array.from(this.all, (op) => op.call);
-    this.completed = this.all.filter((op) => op.done !== Infinity).sort((a, b) => a.done - b.done);
+    this.completed = this.all.filter((op) => op.done !== Infinity && op.isTimed).sort((a, b) => a.done - b.done);
     this.replyTimes = Float64Array.from(this.completed, (op) => op.done);
     for (const [name, list] of clientRows(this.all)) {
       this.clientRows.set(name, this.historyOf(list));

@@ -25,7 +25,7 @@ export function describeRequest(trace: Trace, op: Operation | undefined): HTMLEl
   fields.push(["reply", [outcomeLabel(op), op.result].filter(Boolean).join(": ") || "ok, no value"]);
   const mids = op.mids.length > 3 ? [op.mids[0], "…", op.mids.at(-1)] : op.mids;
   fields.push([mids.length > 1 ? "MIDs" : "MID", mids.join(", ")]);
-  if (op.outcome !== Outcome.unanswered) fields.push(["latency", formatDuration(latencyOf(op))]);
+  if (op.outcome !== Outcome.unanswered) fields.push(["latency", op.isTimed ? formatDuration(latencyOf(op)) : "unknown: the trace has only its reply"]);
   if (op.longestDelay.text) fields.push(["longest part", `${formatDuration(op.longestDelay.time)}: ${op.longestDelay.text}`]);
   if (!Number.isNaN(op.linearizationTime)) fields.push(["linearized at", `${formatTime(op.linearizationTime)}${op.index > 0 ? `, entry ${op.index}` : ""}`]);
   if (trace.isForeign && op.mids.length >= minLoop) fields.push(["attempts", `${op.sendCount}; only the first and the last two are drawn`]);
@@ -39,7 +39,7 @@ export function requestList(trace: Trace, title: string, requests: Operation[], 
   const first = Math.max(0, Math.min(requests.length - maxListed, requests.indexOf(chosen!) - maxListed / 2));
   const names = shortNames(trace.clients, 12);
   const list = linkList(requests.slice(first, first + maxListed).map((op) => ({
-    when: op.isReplyUntraced ? "not traced" : op.outcome === Outcome.unanswered ? "no reply" : formatDuration(latencyOf(op)),
+    when: op.isReplyUntraced || !op.isTimed ? "not traced" : op.outcome === Outcome.unanswered ? "no reply" : formatDuration(latencyOf(op)),
     text: `${names[trace.clients.indexOf(op.client)] ?? op.client}: ${op.fields ? abbreviate(commandOf(op), 40) : `${op.kind} ${abbreviate(op.key, 16)}`}`,
     isCurrent: op === chosen,
     follow: () => choose(op),
