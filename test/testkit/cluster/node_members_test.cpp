@@ -466,4 +466,22 @@ TEST_CASE_FIXTURE(testkit::cluster_fixture<3>,
   CHECK_FALSE(network().is_cut(add_node(), isolated));
 }
 
+TEST_CASE("node members: the lasting faults of a chaos run cover a node that is added meanwhile") {
+  using namespace testkit::chaos;
+  node_fault_kind lasting = partition_fault{};
+  SUBCASE("a partition") {}
+  SUBCASE("a cut in one direction") { lasting = one_way_fault{}; }
+  SUBCASE("the loss of what one node sends") { lasting = loss_fault{link_scope::from_target, {1.0}}; }
+  node_schedule plan{.seed = 1, .fault_phase = 20s};
+  plan.faults = {{.number = 0, .at = 2s, .length = 15s, .targets = {replica_id{2}}, .kind = lasting},
+                 {.number = 1, .at = 5s, .targets = {replica_id{0}}, .kind = node_membership_fault{}}};
+  std::map<bool, int> sent; // by whether the fault had ended
+  const auto result = run_schedule(plan, [&](instant at, const std::string& line) {
+    sent[at >= actors::virtual_epoch + 17s] += line.starts_with("0002 -> 0003 sent") ? 1 : 0;
+  });
+  CHECK(result.violations == std::vector<std::string>{});
+  CHECK(sent[false] == 0);
+  CHECK(sent[true] > 0);
+}
+
 } // namespace troupe::test::members_test

@@ -43,6 +43,11 @@ bool fault_injector::admit(injected_fault& next, const std::string& text, bool t
   if (const auto leader = cluster_.leader();
       targets_leader && leader && !std::ranges::contains(next.targets, *leader))
     next.targets.front() = *leader;
+  if (is_any_active()) // if this fault adds a node, the active ones cover that before it can send anything
+    cluster_.schedule_at(cluster_.now(), [this, machines = cluster_.ids().size()] {
+      if (cluster_.ids().size() > machines)
+        apply_active_faults();
+    });
   return is_accepted;
 }
 
