@@ -133,12 +133,18 @@ function compareIncident({ page, stats }: Reading, { kind, leader, began, ended 
 /** Copies the files as if each were from another machine, whose clock is ahead and runs up to 500 ppm too fast or slow. */
 function onOtherMachines(files: string[], seed: number): string[] {
   return files.map((file, n) => {
-    const text = readFileSync(file, "utf8");
-    const start = Number(/"began":(\d+)/.exec(text)![1]);
-    const rate = [500e-6, -500e-6, 20e-6][(n + seed) % 3];
-    const convert = (time: number) => Math.round(time + n * 1e12 + (time - start) * rate);
-    const shifted = text.replace(/"(began|at|sent|begin|end|deadline|lease_until)":([1-9]\d*)/g, (_, field, time) => `"${field}":${convert(Number(time))}`);
-    writeFileSync(`${file}.apart`, shifted.replace('"clock":"', `"clock":"${n}`));
+    const [header, ...records] = readFileSync(file, "utf8").split("\n").slice(0, -1).map((line) => JSON.parse(line));
+    const [start, rate] = [header.began, [500e-6, -500e-6, 20e-6][(n + seed) % 3]];
+    const convert = (owner: Record<string, number> | undefined, ...fields: string[]) => {
+      for (const field of fields) if (owner?.[field]) owner[field] = Math.round(owner[field] + n * 1e12 + (owner[field] - start) * rate);
+    };
+    convert(header, "began");
+    for (const record of records) {
+      convert(record, "at", "sent", "begin", "end");
+      convert(record.raft, "lease_until");
+      if (record.type === "raft_tick") convert(record.content, "deadline");
+    }
+    writeFileSync(`${file}.apart`, [{ ...header, clock: `${n}` }, ...records].map((line) => `${JSON.stringify(line)}\n`).join(""));
     return `${file}.apart`;
   });
 }

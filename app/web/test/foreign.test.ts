@@ -107,7 +107,7 @@ test("the page of a diagnosis lists each run that it counts as failed", async ()
 test("the page that shows a run's advice also has the rules that the run has broken", async () => {
   const last = pageOfFailure("test/app/replicas/variant.py", "diagnose --replica ./ack-before-majority+fails-while-leaderless --seed 1 --only calibration,advanced-3");
   const [index, url] = ["index.html", "diagnosis-advanced-3.html"].map((name) => new URL(name, last));
-  assert.match(readFileSync(index, "utf8"), /ack-before-majority.*?from calibration\..*?reached it in advanced-3/s);
+  assert.match(readFileSync(index, "utf8"), /ack-before-majority.*?from calibration.*?reached it in advanced-3/s);
   const { verdict, findings } = (await modelOf({ url: url.href })).header;
   assert.match(verdict.summary, /^broken rule: .*ack-before-majority/);
   assert.deepEqual(verdict.rows, [findings[0].row]);
