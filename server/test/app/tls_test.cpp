@@ -46,7 +46,7 @@ struct intercepted {
 
 intercepted intercept(const tcp_listener& listener, const context_ptr& tls) {
   const ssl_ptr ssl(SSL_new(tls.get()), SSL_free);
-  auto* const connection = BIO_new_socket(listener.accept(), BIO_CLOSE);
+  auto* const connection = BIO_new_socket(listener.accept().release(), BIO_CLOSE);
   SSL_set_bio(ssl.get(), connection, connection);
   SSL_set_accept_state(ssl.get());
   auto record = read_record(ssl.get());
