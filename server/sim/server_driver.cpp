@@ -2,6 +2,7 @@
 
 #include "server/router/state_machine.hpp"
 #include "server/sim/forced_recovery.hpp"
+#include "server/sim/steady_state_checks.hpp"
 #include "server/sim/workloads.hpp"
 #include "testkit/cluster/chaos/one_cluster.hpp"
 

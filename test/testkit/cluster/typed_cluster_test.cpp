@@ -36,7 +36,7 @@ TEST_CASE_FIXTURE(typed_fixture<v1::shop>,
                   "typed cluster: callbacks get typed results, and may use the cluster") {
   const auto at = cluster.elect();
   std::vector<std::string> seen;
-  const auto look = [&](reply) {
+  const auto look = [&](const reply&) {
     cluster.read_stale(at, v1::look{"tea"}, [&](const auto& item) { seen.push_back(show(item)); });
   };
   cluster.submit(v1::stock{"tea", 2}, [&, token = std::make_unique<int>()](const auto& stocked) {

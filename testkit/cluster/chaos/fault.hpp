@@ -50,7 +50,7 @@ struct fault {
 /// Returns each kind of a variant, with default parameters.
 template <class Kind>
 std::vector<Kind> all_kinds() {
-  return []<class... Each>(std::variant<Each...>) { return std::vector<Kind>{Each{}...}; }(Kind{});
+  return []<class... Each>(const std::variant<Each...>&) { return std::vector<Kind>{Each{}...}; }(Kind{});
 }
 
 /// Calls `visitor` with the struct of a kind, however deep that is in faults and variants.

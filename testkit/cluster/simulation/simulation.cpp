@@ -81,7 +81,7 @@ event_loop::callbacks simulation::loop_callbacks() {
       }
   };
   return {on_idle, reporter(), stop_actors};
-}
+} // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the result owns its functions
 
 raft_checks::lookups simulation::check_lookups() const {
   const auto storage_of = [this](replica_id member) {
