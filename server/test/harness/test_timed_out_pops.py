@@ -46,8 +46,8 @@ class Queues:
             follower.resume()
 
     def write(self):
-        """Returns when the pops have been applied."""
-        self.cluster.wait("a write", lambda: self.leader.call("SET", "key", "value"))
+        """Returns when the pops have been applied. Until then, a read sees the elements as if they had returned."""
+        self.cluster.wait("a write", lambda: self.leader.call("DEL", "none") == 0)  # accepted above maxmemory
 
     def await_return(self):
         self.write()
@@ -127,6 +127,7 @@ def test_a_return_follows_its_key(cluster, queues):
     queues.time_out("LPOP lasting;LPOP brief;LPOP retyped;SET retyped text;CONFIG SET maxmemory 1",
                     "SELECT 1;LPOP flushed;FLUSHDB", "SELECT 2;LPOP swapped;SWAPDB 2 3")
     queues.resume()
+    queues.write()
     cluster.wait("the element", lambda: leader.call("LLEN", "lasting") == 1, seconds=10)
     assert 900 < leader.call("TTL", "lasting") <= 1000
     assert (leader.call("EXISTS", "brief"), leader.call("GET", "retyped")) == (0, b"text")
