@@ -102,6 +102,10 @@ TEST_CASE_FIXTURE(user_directory, "user: a hanging test prints its seed before S
       eventually([&] { return contains(test.err(), "still running after 10 s\n  replay with .seed = 7"); }));
 }
 
+TEST_CASE_FIXTURE(user_directory, "user: neither a cluster nor a chaos run with one job starts a thread") {
+  run("user_tests -tc='no thread'", 0, {"1 passed"});
+}
+
 TEST_CASE_FIXTURE(user_directory, "user: the signal handlers of a test keep working, and stay") {
   const auto output = run("env --default-signal user_tests -tc='own handlers'", 0, {"1 passed"});
   for (const char* const name : {"SIGHUP", "SIGINT", "SIGQUIT"})

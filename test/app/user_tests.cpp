@@ -7,8 +7,10 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <thread>
 
 namespace {
@@ -16,12 +18,18 @@ namespace {
 using namespace std::chrono_literals;
 using namespace troupe;
 
-/// Never returns, and has the process ended by the signal whose number is in `STOP_SIGNAL`, if that is set.
+/// Never returns. It blocks and sends the signal whose number is in `STOP_SIGNAL`, or else it loops.
 [[noreturn]] void hang() {
-  if (const char* const number = std::getenv("STOP_SIGNAL"))
+  const char* const number = std::getenv("STOP_SIGNAL");
+  if (number != nullptr)
     ::kill(::getpid(), std::stoi(number));
-  for (;;)
-    ::pause();
+  for (static std::atomic<unsigned> rounds;; ++rounds) // ThreadSanitizer runs signal handlers at an atomic
+    if (number != nullptr)
+      ::pause();
+}
+
+std::string count_threads() {
+  return std::to_string(std::ranges::distance(std::filesystem::directory_iterator("/proc/self/task")));
 }
 
 volatile std::sig_atomic_t handled_signals = 0;
@@ -36,6 +44,8 @@ struct counter : small_state_machine<counter> {
       std::abort();
     if (cmd[0] == "HANG")
       hang();
+    if (cmd[0] == "THREADS" && cmd[1] != count_threads())
+      throw std::runtime_error("the process has " + count_threads() + " threads");
     return std::to_string(++(cmd[0] == "FORGET" ? unsaved : writes));
   }
   void save(std::string& out) const { write_number(out, writes); }
@@ -187,20 +197,29 @@ TEST_CASE("another thread hangs") {
   }).join();
 }
 
+TEST_CASE("no thread") {
+  const command expect_same{"THREADS", count_threads()};
+  CHECK(testkit::test_cluster({.make_state = make_counter}).execute(expect_same) == "1");
+  const auto make_command = [&](random_source&) { return command(expect_same); };
+  CHECK(
+      testkit::run_chaos({.make_state = make_counter, .make_command = make_command, .runs = 2, .jobs = 1}) ==
+      std::nullopt);
+}
+
 TEST_CASE("own handlers") {
-  for (const int number : {SIGTERM, SIGHUP})
+  for (const int number : {SIGTERM, SIGHUP, SIGURG})
     std::signal(number, count_signal);
   std::signal(SIGINT, SIG_IGN);
   {
     testkit::test_cluster cluster({.make_state = make_counter});
     for (const int number : {SIGQUIT, SIGFPE})
       std::signal(number, count_signal);
-    for (const int number : {SIGTERM, SIGTERM, SIGHUP, SIGINT, SIGQUIT})
+    for (const int number : {SIGTERM, SIGTERM, SIGHUP, SIGINT, SIGQUIT, SIGURG})
       std::raise(number);
-    CHECK(handled_signals == 4);
+    CHECK(handled_signals == 5);
     CHECK(cluster.execute({"ADD"}) == "1");
   }
-  for (const int number : {SIGTERM, SIGHUP, SIGQUIT, SIGFPE})
+  for (const int number : {SIGTERM, SIGHUP, SIGQUIT, SIGFPE, SIGURG})
     CHECK((std::signal(number, SIG_DFL) == count_signal));
   CHECK((std::signal(SIGINT, SIG_DFL) == SIG_IGN));
   CHECK((std::signal(SIGALRM, SIG_DFL) == SIG_DFL));

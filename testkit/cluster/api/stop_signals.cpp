@@ -8,7 +8,6 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <csignal>
 
 /// Null unless ThreadSanitizer's runtime is linked.
 extern "C" [[gnu::weak]] void __tsan_acquire(void*); // NOLINT: a reserved name
@@ -54,12 +53,6 @@ void begin_report(int number) {
     run_relayed_job();
     sleep_for_a_millisecond();
   }
-}
-
-struct sigaction action_of(int number) {
-  struct sigaction action {};
-  ::sigaction(number, nullptr, &action);
-  return action;
 }
 
 void on_stop_signal(int number, siginfo_t* info, void* context);
@@ -120,6 +113,12 @@ void on_stop_signal(int number, siginfo_t* info, void* context) {
 }
 
 } // namespace
+
+struct sigaction action_of(int number) {
+  struct sigaction action {};
+  ::sigaction(number, nullptr, &action);
+  return action;
+}
 
 void watch_stop_signals(stop_reporter report) {
   stop_report = report;

@@ -3,10 +3,14 @@
 
 #include <sys/types.h>
 
+#include <csignal>
 #include <functional>
 #include <string_view>
 
 namespace troupe::testkit {
+
+/// Returns the current action of a signal.
+struct sigaction action_of(int number);
 
 /// Called in a signal handler, on any thread, and never on two at once. The process may go on afterwards, so
 /// it must be async-signal-safe. If the signal then ends the process, it is called again with `is_ending`.

@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <csignal>
 #include <list>
 #include <mutex>
-#include <system_error>
 
 /// Null unless a sanitizer's runtime is linked.
 extern "C" [[gnu::weak]] void __sanitizer_set_death_callback(void (*)()); // NOLINT: a reserved name
@@ -24,12 +24,15 @@ namespace troupe::testkit {
 namespace {
 
 constexpr std::array crash_signals{SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};
+/// Few programs use it, it is ignored by default, and debuggers pass it on without stopping.
+constexpr int hang_signal = SIGURG;
 
 struct cluster_registry {
   std::recursive_timed_mutex mutex;
   std::list<test_registration*>
       clusters; ///< a signal may interrupt a change, which a vector would not survive
   std::size_t crash_reporters = 0;
+  std::list<std::unique_ptr<std::string>> hang_texts; ///< of expired timers, whose signal may be pending
   std::array<struct sigaction, crash_signals.size()> previous_actions{};
 };
 
@@ -128,16 +131,23 @@ void report_test_stop(std::string_view signal, bool is_ending) {
   }
 }
 
+void on_hang_signal(int, siginfo_t* info, void*) {
+  const int saved_errno = errno;
+  if (info != nullptr && info->si_code == SI_TIMER)
+    write_error({*static_cast<const std::string*>(info->si_value.sival_ptr)});
+  errno = saved_errno;
+}
+
 void on_crash_signal(int number, siginfo_t* info, void*);
 
 /// @param is_crashing  otherwise a handler that the user has installed meanwhile stays
 void restore_signal_actions(bool is_crashing) {
   for (std::size_t i = 0; i < crash_signals.size(); ++i) {
-    struct sigaction current {};
-    ::sigaction(crash_signals.at(i), nullptr, &current);
-    if (is_crashing || current.sa_sigaction == on_crash_signal)
+    if (is_crashing || action_of(crash_signals.at(i)).sa_sigaction == on_crash_signal)
       ::sigaction(crash_signals.at(i), &registry().previous_actions.at(i), nullptr);
   }
+  if (action_of(hang_signal).sa_sigaction == on_hang_signal)
+    std::signal(hang_signal, SIG_DFL);
   unwatch_stop_signals();
   if (__sanitizer_set_death_callback != nullptr)
     __sanitizer_set_death_callback(nullptr);
@@ -163,20 +173,6 @@ void provide_signal_stack() {
   ::sigaltstack(&stack, nullptr);
 }
 
-/// Starts a thread that takes no signal from the user's threads. Returns none if there are too many.
-std::thread start_without_signals(const std::function<void()>& body) {
-  sigset_t all, earlier;
-  sigfillset(&all);
-  ::pthread_sigmask(SIG_SETMASK, &all, &earlier);
-  std::thread started;
-  try {
-    started = std::thread(body);
-  } catch (const std::system_error&) { // NOLINT(bugprone-empty-catch): the test can do without it
-  }
-  ::pthread_sigmask(SIG_SETMASK, &earlier, nullptr);
-  return started;
-}
-
 } // namespace
 
 test_registration::test_registration(cluster_trace& owner) : trace(owner) {
@@ -185,10 +181,8 @@ test_registration::test_registration(cluster_trace& owner) : trace(owner) {
 }
 
 test_registration::~test_registration() {
-  has_ended_.release();
-  if (watchdog_.joinable())
-    watchdog_.join();
   const std::lock_guard lock(registry().mutex);
+  stop_hang_timer();
   std::erase(registry().clusters, this);
   if (!crash_text.empty() && --registry().crash_reporters == 0)
     restore_signal_actions(false);
@@ -198,10 +192,7 @@ void test_registration::report_crashes(std::string run) {
   provide_signal_stack();
   const std::lock_guard lock(registry().mutex);
   crash_text = std::move(run);
-  watchdog_ = start_without_signals([this] {
-    if (!has_ended_.try_acquire_for(std::chrono::seconds(10)))
-      write_error({fmt::format("troupe: a cluster is still running after 10 s\n  {}\n", crash_text)});
-  });
+  start_hang_timer();
   if (registry().crash_reporters++ > 0)
     return;
   watch_stop_signals(report_test_stop);
@@ -212,6 +203,39 @@ void test_registration::report_crashes(std::string run) {
     ::sigaction(crash_signals.at(i), &action, &registry().previous_actions.at(i));
   if (__sanitizer_set_death_callback != nullptr)
     __sanitizer_set_death_callback(report_test_crash);
+}
+
+/// The timer counts CPU time, because the signal of one that counts real time would interrupt the test's
+/// sleeps. The test can do without it if it cannot be created.
+void test_registration::start_hang_timer() {
+  auto action = action_of(hang_signal);
+  if (action.sa_handler != SIG_DFL && action.sa_sigaction != on_hang_signal)
+    return;
+  auto text =
+      std::make_unique<std::string>("troupe: a cluster is still running after 10 s\n  " + crash_text + "\n");
+  sigevent event{};
+  event.sigev_notify = SIGEV_THREAD_ID;
+  event.sigev_signo = hang_signal;
+  event.sigev_value.sival_ptr = text.get();
+  event._sigev_un._tid = ::gettid();
+  if (::timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &hang_timer_) != 0)
+    return;
+  hang_text_ = std::move(text);
+  action.sa_sigaction = on_hang_signal;
+  action.sa_flags = SA_SIGINFO | SA_RESTART;
+  ::sigaction(hang_signal, &action, nullptr);
+  const itimerspec once{.it_interval = {}, .it_value = {10, 0}};
+  ::timer_settime(hang_timer_, 0, &once, nullptr);
+}
+
+void test_registration::stop_hang_timer() {
+  if (!hang_text_ || ::getpid() != process_) // a forked child inherits no timer, and may reuse the id
+    return;
+  itimerspec disarmed{}, left{};
+  ::timer_settime(hang_timer_, 0, &disarmed, &left);
+  ::timer_delete(hang_timer_);
+  if (left.it_value.tv_sec == 0)
+    registry().hang_texts.push_back(std::move(hang_text_));
 }
 
 void trace_test_failure(const std::string& text) {

@@ -2,7 +2,8 @@
 
 #include <unistd.h>
 
-#include <semaphore>
+#include <ctime>
+#include <memory>
 #include <string>
 #include <thread>
 
@@ -20,8 +21,8 @@ class test_registration {
 
   /// From now on, a fatal signal or a sanitizer's error on this thread prints the state machine's command and
   /// `run` to standard error, and completes the trace. The signal then goes to its previous handler. The
-  /// signals of stop_signals.hpp do the same on any thread. SIGKILL cannot, so `run` is also printed once the
-  /// cluster has existed for ten seconds. Call it at most once.
+  /// signals of stop_signals.hpp do the same on any thread. SIGKILL cannot, so `run` is also printed once
+  /// this thread has used ten more seconds of CPU time, unless SIGURG has a handler. Call it at most once.
   void report_crashes(std::string run);
 
   cluster_trace& trace;
@@ -30,8 +31,12 @@ class test_registration {
   const pid_t kernel_thread = ::gettid();
 
  private:
-  std::binary_semaphore has_ended_{0};
-  std::thread watchdog_;
+  void start_hang_timer();
+  void stop_hang_timer();
+
+  const pid_t process_ = ::getpid();
+  timer_t hang_timer_{};
+  std::unique_ptr<std::string> hang_text_; ///< what that timer prints; null if there is no timer
 };
 
 } // namespace troupe::testkit
