@@ -6,7 +6,6 @@
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
 
-#include "server/sim/observed_request.hpp"
 #include "server/sim/redis_client.hpp"
 #include "server/sim/settings.hpp"
 
@@ -116,14 +115,15 @@ class reference_store final : public replay::model {
  public:
   reference_store(const std::vector<replica_id>& initial_members,
                   const std::multimap<log_index, server_history::checksum_sample>& checksums,
-                  const std::vector<replay::observation>& requests)
-      : store_(initial_members), checksums_(checksums) {
+                  const std::vector<replay::observation>& observations,
+                  const std::vector<server_request>& requests)
+      : store_(initial_members), observations_(observations), requests_(requests), checksums_(checksums) {
     store_.set_script_host(script_host_);
     // A blocking command is logged in the phase of its last attempt, which its request does not show.
-    for (const auto& request : requests)
-      if (store::needs_trial(request_of(request).operation) && !as_blocking(request_of(request).operation) &&
-          is_repeatable(request_of(request).operation))
-        scripts_.emplace(request.id, &request);
+    for (std::size_t op = 0; op < requests.size(); ++op)
+      if (const auto& asked = requests[op].operation;
+          store::needs_trial(asked) && !as_blocking(asked) && is_repeatable(asked))
+        scripts_.emplace(observations[op].id, op);
   }
 
   void load(std::string_view snapshot) {
@@ -134,19 +134,22 @@ class reference_store final : public replay::model {
   }
 
   /// A blocking command may fail before it reaches the log, so its error counts as a read.
-  bool is_read(const replay::observation& op) const override {
-    return store::is_read_only(request_of(op).operation) ||
-           (as_blocking(request_of(op).operation) && op.reply && op.reply->starts_with('-'));
+  bool is_read(std::size_t op) const override {
+    const auto& reply = observations_[op].reply;
+    return store::is_read_only(requests_[op].operation) ||
+           (as_blocking(requests_[op].operation) && reply && reply->starts_with('-'));
   }
 
-  bool matches(const replay::observation& op) override {
-    const auto level = certainty_of(request_of(op).operation);
+  bool matches(std::size_t op) override {
+    const auto& [database, operation] = requests_[op];
+    const auto& reply = *observations_[op].reply;
+    const auto level = certainty_of(operation);
     if (level == certainty::nothing)
       return true;
-    if (const auto* const blocking = as_blocking(request_of(op).operation))
-      return matches_blocking(op, *blocking);
-    const auto reply = store_.read(request_of(op).database, request_of(op).operation, {}, {}).reply;
-    return level == certainty::whole_reply ? reply == op.reply : reply.front() == op.reply->front();
+    if (const auto* const blocking = as_blocking(operation))
+      return matches_blocking(requests_[op], *blocking, reply);
+    const auto replayed = store_.read(database, operation, {}, {}).reply;
+    return level == certainty::whole_reply ? replayed == reply : replayed.front() == reply.front();
   }
 
   bool allows_stale_reads() const override {
@@ -217,36 +220,36 @@ class reference_store final : public replay::model {
     const auto found = scripts_.find(cluster::trace_id(id));
     if (found == scripts_.end())
       return;
-    const auto& request = *found->second;
+    const auto& request = requests_[found->second];
     const auto try_write = [&](std::size_t receivers) {
       script_host_.next_count = receivers;
       return store::replicated_store::speculation(store_).execute(
           {entry.index, entry.term, entry.time},
-          cluster::encode_payload({id, request_of(request).database, request_of(request).operation, true}));
+          cluster::encode_payload({id, request.database, request.operation, true}));
     };
     // The effects may differ only if they depend on the reply to PUBLISH.
     if (const auto expected = try_write(0);
         expected != std::get<raft::entry_data>(entry.payload) && expected == try_write(1))
       outcome.violations.push_back(
           fmt::format("scripts see the state at their position in the log: entry {} is {}", entry.index.value,
-                      to_string(request.command)));
+                      to_string(observations_[found->second].command)));
   }
 
-  bool matches_blocking(const replay::observation& op, const cluster::run_command& request) {
+  bool matches_blocking(const server_request& request, const cluster::run_command& asked,
+                        std::string_view reply) {
     const auto run = [&](blocking_phase phase) {
-      return store_.read(request_of(op).database,
-                         cluster::run_command{request.command, phase, request.caller}, {}, {});
+      return store_.read(request.database, cluster::run_command{asked.command, phase, asked.caller}, {}, {});
     };
-    if (op.reply->starts_with("-OOM")) // checked against its entry
+    if (reply.starts_with("-OOM")) // checked against its entry
       return true;
     const auto probe = run(blocking_phase::probe);
     const bool has_failed = probe.status == store::blocking_status::done && probe.reply.starts_with('-');
-    if (probe.status == store::blocking_status::done && probe.reply == op.reply)
+    if (probe.status == store::blocking_status::done && probe.reply == reply)
       return true;
-    if (store::is_read_only(request_of(op).operation))
-      return run(blocking_phase::retry).reply == op.reply;
+    if (store::is_read_only(request.operation))
+      return run(blocking_phase::retry).reply == reply;
     // The write that follows a successful probe can fail too, as when BLMOVE's destination has another type.
-    return probe.status == store::blocking_status::has_data || (has_failed && !op.reply->starts_with("-ERR"));
+    return probe.status == store::blocking_status::has_data || (has_failed && !reply.starts_with("-ERR"));
   }
 
   void compare_checksums(log_index index) {
@@ -267,7 +270,9 @@ class reference_store final : public replay::model {
   replay_script_host script_host_{simulated_step_time};
   store::replicated_store store_;
   std::vector<cluster::log_payload> writes_; ///< of the current entry
-  std::map<request_id, const replay::observation*> scripts_;
+  const std::vector<replay::observation>& observations_;
+  const std::vector<server_request>& requests_;
+  std::map<request_id, std::size_t> scripts_; ///< positions in both
   const std::multimap<log_index, server_history::checksum_sample>& checksums_;
   bool has_diverged_ = false;
 };
@@ -289,8 +294,8 @@ void server_history::on_requests(const std::string& session, const resp::request
           {.id = {fmt::format("{}/{}", session, request->key.client), std::to_string(request->key.ticket)},
            .command = describe(request->operation),
            .call_time = ++logical_clock_,
-           .reply = {},
-           .details = replay::server_request{request->database, request->operation}});
+           .reply = {}});
+      requests_.push_back({request->database, request->operation});
       if (request->may_be_stale) {
         const auto later = clock_readings_.upper_bound(now - max_staleness);
         observations_.back().stale_call_time =
@@ -315,9 +320,10 @@ std::string server_history::on_responses(const std::string& session, const resp:
       return fmt::format("one reply per request: {} of {}/{} got another", reply->key.ticket, session,
                          reply->key.client);
     auto& op = observations_[found->second.index];
+    const auto& asked = requests_[found->second.index].operation;
     const auto& bytes = reply->bytes;
-    const bool has_given_up = as_blocking(request_of(op).operation) &&
-                              (bytes == resp::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
+    const bool has_given_up =
+        as_blocking(asked) && (bytes == resp::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
     op.has_no_effect = has_given_up || is_misdirected(reply->outcome) || bytes.starts_with("-CLUSTERDOWN") ||
                        bytes.starts_with("-MASTERDOWN") || bytes.starts_with("-LOADING") ||
                        lacks_room(bytes) ||
@@ -327,7 +333,7 @@ std::string server_history::on_responses(const std::string& session, const resp:
     op.return_time = ++logical_clock_;
     if (!bytes.empty() && !bytes.starts_with("-ERR This command was executed") &&
         bytes.find("-ERR reply exceeds") == bytes.npos &&
-        !(store::is_read_only(request_of(op).operation) && bytes.starts_with("-ERR request exceeds")))
+        !(store::is_read_only(asked) && bytes.starts_with("-ERR request exceeds")))
       op.reply = bytes; // otherwise a limit of the node has replaced it
   }
   return {};
@@ -335,10 +341,10 @@ std::string server_history::on_responses(const std::string& session, const resp:
 
 server_history::outcome server_history::check(std::span<const raft::entry_ptr> log,
                                               const std::vector<replica_id>& initial_members) const {
-  reference_store model(initial_members, checksums_, observations_);
-  if (!base_.snapshot.empty())
-    model.load(base_.snapshot);
-  for (auto& violation : replay::check(observations_, log.subspan(base_.index.value), model))
+  reference_store model(initial_members, checksums_, observations_, requests_);
+  if (!base_snapshot_.empty())
+    model.load(base_snapshot_);
+  for (auto& violation : replay::check(observations_, log.subspan(base_index_.value), model))
     model.outcome.violations.push_back(std::move(violation));
   return std::move(model.outcome);
 }

@@ -10,6 +10,12 @@
 
 namespace troupe::testkit {
 
+/// What a client has asked. The `command` of its observation only describes that, and the `reply` is RESP.
+struct server_request {
+  cluster::database_index database = 0;
+  cluster::operation operation;
+};
+
 class server_history {
  public:
   struct checksum_sample {
@@ -35,13 +41,16 @@ class server_history {
   void on_checksum(log_index applied, checksum_sample sample) { checksums_.emplace(applied, sample); }
 
   /// For a cluster that was restored: the replay begins with this snapshot, which covers `index` entries.
-  void begin_with(log_index index, std::string snapshot) { base_ = {index, std::move(snapshot)}; }
+  void begin_with(log_index index, std::string snapshot) {
+    base_index_ = index;
+    base_snapshot_ = std::move(snapshot);
+  }
 
   /// Checks the replies, their order in real time and the checksums.
   /// @param log  the committed entries from index 1
   outcome check(std::span<const raft::entry_ptr> log, const std::vector<replica_id>& initial_members) const;
 
-  const std::vector<replay::observation>& requests() const { return observations_; }
+  const std::vector<replay::observation>& observations() const { return observations_; }
 
  private:
   struct position {
@@ -49,13 +58,10 @@ class server_history {
     bool has_reply = false;
   };
 
-  struct base_state {
-    log_index index;
-    std::string snapshot;
-  };
-
-  base_state base_;
+  log_index base_index_;
+  std::string base_snapshot_;
   std::vector<replay::observation> observations_;
+  std::vector<server_request> requests_;            ///< one for each observation
   std::map<cluster::request_key, position> by_key_; ///< client ids are unique in a simulated cluster
   std::multimap<log_index, checksum_sample> checksums_;
   std::int64_t logical_clock_ = 0;                 ///< orders requests and replies, also within one instant

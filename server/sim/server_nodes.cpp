@@ -45,7 +45,7 @@ bool server_nodes::is_restored() const {
 }
 
 void server_nodes::count_requests(run_result& result) const {
-  for (const auto& request : cluster_.history().requests())
+  for (const auto& request : cluster_.history().observations())
     ++(request.return_time == replay::observation::never_returned ? result.abandoned : result.completed);
 }
 

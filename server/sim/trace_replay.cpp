@@ -1,6 +1,5 @@
 #include "server/sim/trace_replay.hpp"
 
-#include "server/sim/observed_request.hpp"
 #include "server/sim/redis_client.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
@@ -79,25 +78,28 @@ cluster::database_index database_of(const value& object) {
   return static_cast<cluster::database_index>(object["database"].number() % cluster::database_count);
 }
 
+cluster::operation operation_of(const value& request, const value& details) {
+  return read_operation(details["operation"])
+      .value_or(cluster::run_command{read_command(request["command"])});
+}
+
 /// The data of a log entry, except for the parts that only label it.
 raft::entry_data logged_data(const value& payload) {
   std::vector<cluster::log_payload> writes;
   for (const auto& request : logged_requests(payload)) {
     if (!request.has("write"))
       return {};
-    const auto args = read_command(request["command"]);
     const auto& write = request["write"];
     writes.push_back({{write["session"].text, write["sequence"].number()},
                       database_of(write),
-                      read_operation(write["operation"]).value_or(cluster::run_command{args})});
+                      operation_of(request, write)});
   }
   return writes.empty() ? raft::entry_data() : cluster::encode_writes(writes);
 }
 
 /// Whether the reply to a blocking command has no counterpart in a replay: the command timed out or was
 /// unblocked, or it is a read whose ids were resolved at an unknown time.
-bool is_unverifiable(const replay::observation& op, std::string_view reply) {
-  const auto& operation = request_of(op).operation;
+bool is_unverifiable(const cluster::operation& operation, std::string_view reply) {
   const auto* const single = std::get_if<cluster::run_command>(&operation);
   return single && single->phase != cluster::blocking_phase::non_blocking &&
          (store::is_read_only(operation) || reply == "*-1\r\n" || reply.starts_with('-'));
@@ -119,44 +121,15 @@ std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& l
   return members.empty() ? std::vector{replica_id{1}} : std::vector(members.begin(), members.end());
 }
 
-/// The requests of each entry, in order.
-using ids_by_index = std::map<log_index, std::vector<request_id>>;
-
-/// A server's state, whose sessions detect retries.
-struct server_model final : replay::model {
-  server_model(const std::vector<replica_id>& initial_members, ids_by_index entry_ids)
-      : state(initial_members), ids(std::move(entry_ids)) {}
-
-  bool is_read(const replay::observation& op) const override {
-    return store::is_read_only(request_of(op).operation);
-  }
-  bool matches(const replay::observation& op) override {
-    return state.read(request_of(op).database, request_of(op).operation, {}, {}).reply == op.reply;
-  }
-  std::vector<request_id> begin_entry(const raft::entry& entry) override {
-    writes = cluster::decode_writes(entry);
-    return ids[entry.index];
-  }
-  std::optional<std::string> apply(const raft::entry& entry, std::size_t offset, bool) override {
-    auto outcome = state.apply(entry, offset < writes.size() ? &writes[offset] : nullptr, {}, offset).result;
-    if (outcome.status != store::blocking_status::done || outcome.reply.empty())
-      return std::nullopt;
-    return std::move(outcome.reply);
-  }
-
-  store::replicated_store state;
-  ids_by_index ids;
-  std::vector<cluster::log_payload> writes; ///< of the current entry
-};
-
-/// Completes a client history with what only a server's records contain: operations, RESP and log payloads.
-class server_records {
+/// A server's state, whose sessions detect retries. It completes a client history with what only a server's
+/// records contain: operations, RESP and log payloads.
+class server_replay final : replay::model {
  public:
-  server_records(const timeline& timeline, const client_history& observed)
-      : observations(observed.observations), log(observed.log) {
-    for (auto& op : observations) {
-      op.reply.reset();
-      by_id_.emplace(op.id, &op);
+  server_replay(const timeline& timeline, const client_history& observed)
+      : observations_(observed.observations), requests_(observations_.size()), log_(observed.log) {
+    for (std::size_t op = 0; op < observations_.size(); ++op) {
+      observations_[op].reply.reset();
+      by_id_.emplace(observations_[op].id, op);
     }
     for (const auto& record : timeline.records()) {
       for (const auto& request : requests_in(record))
@@ -167,66 +140,90 @@ class server_records {
         add_entries(parse(record.content));
     }
     std::set<request_id> logged;
-    for (const auto& [index, ids] : entry_ids)
+    for (const auto& [index, ids] : entry_ids_)
       logged.insert(ids.begin(), ids.end());
-    for (auto& op : observations)
-      complete(op, logged.contains(op.id));
+    for (std::size_t op = 0; op < observations_.size(); ++op)
+      complete(observations_[op], requests_[op], logged.contains(observations_[op].id));
   }
 
-  std::vector<replay::observation> observations;
-  std::vector<raft::entry_ptr> log;
-  ids_by_index entry_ids;
+  std::vector<std::string> check() {
+    state_.emplace(initial_members_of(log_));
+    return replay::check(observations_, log_, *this);
+  }
 
  private:
-  replay::observation* find(const value& id) {
-    const auto found = by_id_.find({id["client"].text, id["MID"].text});
-    return found == by_id_.end() ? nullptr : found->second;
+  bool is_read(std::size_t op) const override { return store::is_read_only(requests_[op]->operation); }
+  bool matches(std::size_t op) override {
+    const auto& [database, operation] = *requests_[op];
+    return state_->read(database, operation, {}, {}).reply == observations_[op].reply;
   }
+  std::vector<request_id> begin_entry(const raft::entry& entry) override {
+    writes_ = cluster::decode_writes(entry);
+    return entry_ids_[entry.index];
+  }
+  std::optional<std::string> apply(const raft::entry& entry, std::size_t offset, bool) override {
+    auto outcome =
+        state_->apply(entry, offset < writes_.size() ? &writes_[offset] : nullptr, {}, offset).result;
+    if (outcome.status != store::blocking_status::done || outcome.reply.empty())
+      return std::nullopt;
+    return std::move(outcome.reply);
+  }
+
+  static request_id id_of(const value& item) { return {item["id"]["client"].text, item["id"]["MID"].text}; }
+
   void add_request(const value& request, const value& details) {
-    auto* const op = find(request["id"]);
-    if (!op || op->details.has_value())
+    const auto op = by_id_.find(id_of(request));
+    if (op == by_id_.end() || requests_[op->second])
       return;
-    op->details = replay::server_request{
-        database_of(details), read_operation(details["operation"])
-                                  .value_or(cluster::run_command{read_command(request["command"])})};
+    requests_[op->second].emplace(database_of(details), operation_of(request, details));
     if (details["may_be_stale"].text == "true") // a trace does not say how stale it may be
-      op->return_time = replay::observation::never_returned;
+      observations_[op->second].return_time = replay::observation::never_returned;
   }
+
   void add_reply(const value& reply) {
-    if (auto* const op = find(reply["id"]); op && !op->reply && reply["type"].text == "client_ok")
-      op->reply = reply["bytes"].bytes();
+    if (const auto op = by_id_.find(id_of(reply));
+        op != by_id_.end() && !observations_[op->second].reply && reply["type"].text == "client_ok")
+      observations_[op->second].reply = reply["bytes"].bytes();
   }
+
   void add_entries(const value& commit) {
     for (const auto& item : commit["entries"].items) {
-      if (next_entry_ == log.size() || item["index"].number() != log[next_entry_]->index.value)
+      if (next_entry_ == log_.size() || item["index"].number() != log_[next_entry_]->index.value)
         continue;
-      auto entry = *log[next_entry_];
+      auto entry = *log_[next_entry_];
       if (std::holds_alternative<raft::entry_data>(entry.payload)) {
         for (const auto& request : logged_requests(item["payload"])) {
           add_request(request, request["write"]);
-          entry_ids[entry.index].push_back({request["id"]["client"].text, request["id"]["MID"].text});
+          entry_ids_[entry.index].push_back(id_of(request));
         }
         entry.payload = logged_data(item["payload"]);
       }
-      log[next_entry_++] = std::make_shared<raft::entry>(std::move(entry));
+      log_[next_entry_++] = std::make_shared<raft::entry>(std::move(entry));
     }
   }
-  static void complete(replay::observation& op, bool is_logged) {
-    if (!op.details.has_value()) // the trace is damaged
-      op.details = replay::server_request{0, cluster::run_command{op.command}};
+  static void complete(replay::observation& op, std::optional<testkit::server_request>& request,
+                       bool is_logged) {
+    if (!request) // the trace is damaged
+      request.emplace(cluster::database_index{0}, cluster::run_command{op.command});
     if (!op.reply)
       return;
     // The client's node can refuse a write without an entry, for example for lack of space.
     const bool is_refused =
-        !is_logged && op.reply->starts_with('-') && !store::is_read_only(request_of(op).operation);
-    if (is_refused || testkit::is_unavailable(*op.reply) || is_unverifiable(op, *op.reply)) {
+        !is_logged && op.reply->starts_with('-') && !store::is_read_only(request->operation);
+    if (is_refused || testkit::is_unavailable(*op.reply) || is_unverifiable(request->operation, *op.reply)) {
       op.reply.reset();
       op.return_time = replay::observation::never_returned;
     }
   }
 
-  std::map<request_id, replay::observation*> by_id_;
+  std::vector<replay::observation> observations_;
+  std::vector<std::optional<testkit::server_request>> requests_; ///< one for each observation
+  std::map<request_id, std::size_t> by_id_;                      ///< positions in both
+  std::vector<raft::entry_ptr> log_;
   std::size_t next_entry_ = 0;
+  std::map<log_index, std::vector<request_id>> entry_ids_; ///< the requests of each entry, in order
+  std::optional<store::replicated_store> state_;
+  std::vector<cluster::log_payload> writes_; ///< of the current entry
 };
 
 } // namespace
@@ -237,9 +234,7 @@ std::optional<cluster::operation> read_operation(const value& object) {
 }
 
 std::vector<std::string> replay_server_log(const timeline& timeline, const client_history& observed) {
-  const server_records records(timeline, observed);
-  server_model model(initial_members_of(records.log), records.entry_ids);
-  return replay::check(records.observations, records.log, model);
+  return server_replay(timeline, observed).check();
 }
 
 } // namespace troupe::trace

@@ -42,21 +42,23 @@ std::map<std::size_t, std::size_t> find_predecessors(const std::vector<observati
 
 /// The state of a course replica or a node.
 struct replica_model final : model {
-  replica_model(state_machine& machine, request_id& running, const version_history& history)
-      : state(machine), current(running), versions(history) {}
+  replica_model(const std::vector<observation>& observed, state_machine& machine, request_id& running,
+                const version_history& history)
+      : ops(observed), state(machine), current(running), versions(history) {}
+  const std::vector<observation>& ops;
   state_machine& state;
   request_id& current;
   const version_history& versions;
   wall_time time; ///< of the last entry
 
-  bool is_read(const observation& op) const override {
-    current = op.id;
-    return state.is_read(op.command);
+  bool is_read(std::size_t op) const override {
+    current = ops[op].id;
+    return state.is_read(ops[op].command);
   }
-  bool matches(const observation& op) override {
-    current = op.id;
-    const actors::running_command running(op.command);
-    return state.read(op.command, time) == op.reply;
+  bool matches(std::size_t op) override {
+    current = ops[op].id;
+    const actors::running_command running(ops[op].command);
+    return state.read(ops[op].command, time) == ops[op].reply;
   }
   std::vector<request_id> begin_entry(const raft::entry& entry) override {
     time = entry.time;
@@ -83,7 +85,7 @@ class log_replayer {
       index_by_id_.emplace(observations[i].id, i);
       if (observations[i].return_time != observation::never_returned && !observations[i].stale_call_time)
         by_return_.push_back(i);
-      if (state.is_read(observations[i]) && observations[i].return_time != observation::never_returned)
+      if (state.is_read(i) && observations[i].return_time != observation::never_returned)
         reads_.push_back(i);
     }
     std::sort(by_return_.begin(), by_return_.end(),
@@ -168,7 +170,7 @@ class log_replayer {
         const auto& op = observations_[op_index];
         if (!follows_predecessor(op_index) || !(is_ready(op.call_time) || state_.allows_stale_reads()))
           return false;
-        if (op.reply.has_value() && !state_.matches(op))
+        if (op.reply.has_value() && !state_.matches(op_index))
           return false;
         linearize(op_index);
         return progress = true;
@@ -194,7 +196,7 @@ class log_replayer {
 
   void report_unlinearized(std::size_t op_index) {
     const auto& op = observations_[op_index];
-    if (state_.is_read(op))
+    if (state_.is_read(op_index))
       report(op, fmt::format(
                      "linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
                      op.id.mid, op.id.client, summary(op), typed::describe_reply(op.reply.value_or(""))));
@@ -230,7 +232,7 @@ std::vector<violation> check(const std::vector<observation>& observations,
                              std::span<const raft::entry_ptr> log, state_machine& state, request_id* current,
                              const version_history& versions) {
   request_id unused;
-  replica_model replica(state, current ? *current : unused, versions);
+  replica_model replica(observations, state, current ? *current : unused, versions);
   return log_replayer(observations, replica).run(log);
 }
 

@@ -5,7 +5,6 @@
 #include "protocol/raft/entry.hpp"
 #include "protocol/state_machine.hpp"
 
-#include <any>
 #include <cstdint>
 #include <limits>
 #include <map>
@@ -25,7 +24,6 @@ struct observation {
   std::int64_t return_time = never_returned;
   std::optional<std::string> reply; ///< absent if the content of the reply is unknown
   bool has_no_effect = false;       ///< the client got a definite failure; treated as unanswered
-  std::any details{};               ///< what a `model` needs to know beyond `command`
   /// Set for a read that may be stale: it must see only the operations that returned before this time. All
   /// operations of its client must then take effect in the order of their observations.
   std::optional<std::int64_t> stale_call_time{};
@@ -75,14 +73,15 @@ std::vector<violation> check(const std::vector<observation>& observations,
                              std::span<const raft::entry_ptr> log, state_machine& state,
                              request_id* current = nullptr, const version_history& versions = {});
 
-/// The state on which a log is replayed, for callers that need their own rules.
+/// The state on which a log is replayed, for callers that need their own rules. An operation is named
+/// by its position among the observations, so that a model can keep more about each than its `command`.
 class model {
  public:
   virtual ~model() = default;
   /// Whether the operation must match a state, rather than a log entry.
-  virtual bool is_read(const observation& op) const = 0;
+  virtual bool is_read(std::size_t op) const = 0;
   /// Whether a read may have returned its reply in the current state.
-  virtual bool matches(const observation& op) = 0;
+  virtual bool matches(std::size_t op) = 0;
   /// Whether a read of the current state may be stale; see `observation::stale_call_time`.
   virtual bool allows_stale_reads() const { return false; }
   /// Called first for every entry. Returns the ids of the requests that it holds, in order.
