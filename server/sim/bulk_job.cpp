@@ -48,11 +48,7 @@ class bulk_run {
     instant sent_at = never;
   };
 
-  replica_id pick_other_than(replica_id node) {
-    auto others = cluster_.ids();
-    std::erase(others, node);
-    return rng_.pick(others);
-  }
+  replica_id pick_other_than(replica_id node) { return rng_.pick(all_but(cluster_.ids(), node)); }
 
   replica_id choose_faulty() {
     const auto leader = cluster_.elect();

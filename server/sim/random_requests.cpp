@@ -175,12 +175,9 @@ class request_source {
   }
 
   command generate(const store::command_info& info) {
-    for (;;) {
-      const auto args = generator_.generate(info);
-      if (command request(std::vector<std::string_view>(args.begin(), args.end()));
-          !may_block_for_long(info, request))
+    for (;;)
+      if (command request(generator_.generate(info)); !may_block_for_long(info, request))
         return request;
-    }
   }
 
   command store_command() {
@@ -278,10 +275,8 @@ void add_steady_clients(const server_schedule& plan, std::vector<planned_convers
 
 void add_on_every_node(random_source& rng, const server_schedule& plan, duration at,
                        const planned_workload& workload, std::vector<planned_conversation>& all) {
-  for (std::size_t node = 0; node < plan.setup.replicas; ++node) {
-    all.push_back(plan_request(rng, plan, at, workload));
-    all.back().to = replica_id{static_cast<std::uint16_t>(node)};
-  }
+  for (const auto node : first_replicas(plan.setup.replicas))
+    all.emplace_back(plan_request(rng, plan, at, workload)).to = node;
 }
 
 /// A node that can send but not receive lets a write time out although it is committed. Random requests

@@ -19,8 +19,7 @@ class short_memory_run {
   std::vector<std::string> run() {
     const auto leader = cluster_.elect();
     victim_ = leader != no_replica && rng_.bernoulli(0.4) ? leader : rng_.pick(cluster_.ids());
-    others_ = cluster_.ids();
-    std::erase(others_, victim_);
+    others_ = all_but(cluster_.ids(), victim_);
     eventually({"CONFIG", "SET", "maxmemory", "0"});
     cluster_.run_for(5s); // all nodes are current, and know that of each other
     const auto subscriber = open({"SUBSCRIBE", "short-memory"}),

@@ -15,8 +15,7 @@ std::vector<std::string> check_slow_uplink(server_cluster& cluster, random_sourc
   constexpr duration bound = 15s, round_time = 1s;
   const auto leader = cluster.elect();
   const auto slow = leader != no_replica && rng.bernoulli(0.8) ? leader : rng.pick(cluster.ids());
-  auto others = cluster.ids();
-  std::erase(others, slow);
+  const auto others = all_but(cluster.ids(), slow);
   for (const auto node : others)
     cluster.network().set_quality(slow, node, link_quality{.bandwidth = bandwidth});
 

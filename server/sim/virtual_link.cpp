@@ -1,6 +1,7 @@
 #include "server/sim/virtual_link.hpp"
 
 #include "server/peer/frames.hpp"
+#include "testkit/cluster/api/members.hpp"
 
 #include <algorithm>
 
@@ -50,10 +51,8 @@ std::optional<cluster::link_event> event_of(peer::frame message, replica_id send
 
 std::vector<cluster::listed_member> initial_cluster(const site& place, std::size_t count) {
   std::vector<cluster::listed_member> list;
-  for (std::size_t index = 0; index < count; ++index) {
-    const replica_id node{static_cast<std::uint16_t>(index)};
+  for (const auto node : first_replicas(count))
     list.push_back({place.name_of(node), place.peer_address(node)});
-  }
   std::ranges::sort(list, {}, &cluster::listed_member::name);
   return list;
 }

@@ -1,6 +1,7 @@
 #pragma once
 // Draws the faults of a schedule.
 
+#include "testkit/cluster/api/members.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/chaos/schedule.hpp"
 
@@ -13,13 +14,6 @@ using namespace std::chrono_literals;
 // Separate RNG streams, so that a change to one part of the schedule leaves the others unchanged.
 inline constexpr std::uint64_t setup_rng_stream = 201, fault_rng_stream = 202, request_rng_stream = 203,
                                clock_rng_stream = 204, snapshot_rng_stream = 205;
-
-inline std::vector<replica_id> first_replicas(std::size_t count) {
-  std::vector<replica_id> all;
-  for (std::size_t i = 0; i < count; ++i)
-    all.push_back({static_cast<std::uint16_t>(i)});
-  return all;
-}
 
 /// Returns from 1 to `max` of the replicas.
 inline std::vector<replica_id> random_subset(random_source& rng, std::size_t replicas, std::size_t max) {
@@ -100,8 +94,7 @@ void add_persistent_fault(random_source& rng, auto& plan, const schedule_options
 
 /// Completes a plan that has its seed, its setup and a fault phase, except for the requests.
 /// @param limit  of a source and a kind: the most faults of that kind in this run. It should vary between
-/// runs
-///               (swarm testing): a run dominated by one kind finds bugs that an even mix hides
+///               runs (swarm testing): a run dominated by one kind finds bugs that an even mix hides
 /// @param choose_persistent  of a source: the kind of the fault that outlasts the fault phase
 void add_random_faults(auto& plan, const schedule_options& options, auto limit, auto choose_persistent) {
   using kind_type = decltype(plan.faults.front().kind);

@@ -3,7 +3,6 @@
 //
 // The order of the random draws decides which run a seed gives. So some kinds draw values that they ignore.
 
-#include "testkit/cluster/api/members.hpp"
 #include "testkit/cluster/chaos/fault_generator.hpp"
 #include "testkit/cluster/chaos/fault_injector.hpp"
 

@@ -73,8 +73,7 @@ bool mistake_operator::begins_install(replica_id id, std::size_t program) {
   const auto votes = [&](replica_id machine) {
     return configuration.is_voter(cluster_.internals().member_of(machine));
   };
-  auto others = cluster_.ids();
-  std::erase(others, id);
+  const auto others = all_but(cluster_.ids(), id);
   const auto has_it = [&](replica_id other) { return cluster_.installed(other) == program; };
   const auto serves = [&](replica_id other) { return has_served(other, program); };
   if (has_it(id))

@@ -72,13 +72,8 @@ bool steady_state_checker::await_reply(request_number request_no) {
   return false;
 }
 
-bool steady_state_checker::write(duration* elapsed) {
-  const auto start_time = cluster_.now();
-  const auto done = await_reply(
-      cluster_.submit({"SET", "k0", fmt::format("fair {}", ++writes_)}, client, leader_, no_retry));
-  if (elapsed)
-    *elapsed = cluster_.now() - start_time;
-  return done;
+request_number steady_state_checker::submit_write() {
+  return cluster_.submit({"SET", "k0", fmt::format("fair {}", ++writes_)}, client, leader_, no_retry);
 }
 
 /// An upper bound, per follower.
@@ -128,21 +123,14 @@ void steady_state_checker::check_read_cost() {
 /// Whether any follower other than `except` is receiving a snapshot, and therefore no entries.
 bool steady_state_checker::is_sending_snapshot(replica_id except) const {
   const auto* leader_state = cluster_.core(leader_).as_leader();
-  return leader_state && std::any_of(leader_state->followers.begin(), leader_state->followers.end(),
-                                     [except](const raft::progress& follower) {
-                                       return follower.id != except &&
-                                              follower.state == raft::progress_state::snapshot;
-                                     });
-}
-
-replica_id steady_state_checker::any_follower() const {
-  const auto& ids = cluster_.ids();
-  return *std::find_if(ids.begin(), ids.end(), [this](replica_id id) { return id != leader_; });
+  return leader_state && std::ranges::any_of(leader_state->followers, [except](const auto& follower) {
+           return follower.id != except && follower.state == raft::progress_state::snapshot;
+         });
 }
 
 /// The leader must switch from an unresponsive follower to another without waiting for a heartbeat.
 void steady_state_checker::check_follower_crash() {
-  const auto faulty = any_follower();
+  const auto faulty = all_but(cluster_.ids(), leader_).front();
   cluster_.crash(faulty);
   check_writes_without(faulty, "was down");
   if (violations_.empty())
@@ -157,7 +145,7 @@ void steady_state_checker::check_lost_disk() {
   if (leader_ == no_replica)
     return add_violation("failover completes: there is no leader after the old one has restarted");
   cluster_.run_for(10 * options_.heartbeat_interval); // let the leader measure round-trip times
-  const auto faulty = any_follower();
+  const auto faulty = all_but(cluster_.ids(), leader_).front();
   cluster_.crash(faulty);
   cluster_.wipe(faulty);
   cluster_.start(faulty);
@@ -171,14 +159,14 @@ void steady_state_checker::check_writes_without(replica_id faulty, std::string_v
   if (2 * limit > options_.heartbeat_interval)
     return; // indistinguishable from waiting for a heartbeat
   for (std::size_t i = 0; i < cluster_.ids().size(); ++i) {
-    duration elapsed{};
     // A follower that is receiving a snapshot cannot complete the quorum.
     if (!cluster_.run_until([&] { return !is_sending_snapshot(faulty); },
                             cluster_.now() + options_.election_timeout_max))
       break;
-    if (!write(&elapsed))
+    const auto start_time = cluster_.now();
+    if (!write())
       return;
-    if (elapsed > limit && !is_sending_snapshot(faulty))
+    if (const auto elapsed = cluster_.now() - start_time; elapsed > limit && !is_sending_snapshot(faulty))
       add_violation(
           fmt::format("unresponsive follower is bypassed: a write took {} us while {} {}, limit {} us",
                       elapsed.count() / 1000, to_string(faulty), condition, limit.count() / 1000));
@@ -190,8 +178,7 @@ void steady_state_checker::check_failed_transfer(replica_id dead) {
   const auto start_time = cluster_.now();
   const auto limit = with_margin(options_.election_timeout_min + 8 * latency_ + 2 * options_.retry_min);
   cluster_.internals().try_transfer_leadership(leader_, dead);
-  const auto request_no =
-      cluster_.submit({"SET", "k0", fmt::format("fair {}", ++writes_)}, client, leader_, no_retry);
+  const auto request_no = submit_write();
   const auto replied = [&] { return cluster_.request(request_no).replied_at.has_value(); };
   while (!cluster_.run_until(replied, cluster_.now() + options_.election_timeout_min / 2)) {
     if (cluster_.now() - start_time > limit)
@@ -216,10 +203,8 @@ void steady_state_checker::check_failover() {
   const auto announced = index - (cluster_.core(leader_).as_leader()->term_start == log_index{1} ? 1 : 0);
   cluster_.run_for(with_margin(options_.commit_notice_delay + latency_));
   const auto followers_with_commit = [this](log_index commit) {
-    std::vector<replica_id> informed;
-    for (auto id : cluster_.ids())
-      if (id != leader_ && cluster_.core(id).commit_index() >= commit)
-        informed.push_back(id);
+    auto informed = all_but(cluster_.ids(), leader_);
+    std::erase_if(informed, [&](replica_id id) { return cluster_.core(id).commit_index() < commit; });
     return informed;
   };
   const auto informed = followers_with_commit(index);
@@ -249,7 +234,7 @@ void steady_state_checker::check_failover() {
 bool steady_state_checker::winner_learned_commit(const std::vector<replica_id>& informed, replica_id winner,
                                                  instant elected_at) const {
   const auto term = cluster_.core(winner).term();
-  return std::any_of(informed.begin(), informed.end(), [&](replica_id id) {
+  return std::ranges::any_of(informed, [&](replica_id id) {
     const auto vote = votes_.find({id, winner, term});
     return id == winner || (vote != votes_.end() && vote->second <= elected_at);
   });

@@ -39,10 +39,10 @@ class steady_state_checker {
   std::optional<request_number> read_from_stale_follower();
   void check_redirect(request_number request_no);
 
-  replica_id any_follower() const;
   bool still_leads();
   bool await_reply(request_number request_no);
-  bool write(duration* elapsed = nullptr);
+  request_number submit_write();
+  bool write() { return await_reply(submit_write()); }
   std::size_t heartbeats_since(instant when) const;
   bool winner_learned_commit(const std::vector<replica_id>& informed, replica_id winner,
                              instant elected_at) const;

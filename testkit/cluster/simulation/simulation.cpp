@@ -3,6 +3,7 @@
 #include "actors/rollback_witness.hpp"
 #include "protocol/quote.hpp"
 #include "protocol/validation.hpp"
+#include "testkit/cluster/api/members.hpp"
 #include "testkit/cluster/checkers/agreement_checker.hpp"
 
 #include <algorithm>
@@ -31,11 +32,8 @@ simulation_options completed(simulation_options options) {
   check_usage(!options.recorder || options.trace_file.empty(), "recorder is set too", "option trace_file");
   if (const auto error = options.members ? validate_members(*options.members) : ""; !error.empty())
     throw_usage_error("option members", error);
-  if (options.members)
-    return options;
-  auto& voters = options.members.emplace().voters;
-  for (std::size_t i = 0; i < options.replicas; ++i)
-    voters.push_back({static_cast<std::uint16_t>(i)});
+  if (!options.members)
+    options.members.emplace().voters = first_replicas(options.replicas);
   return options;
 }
 
