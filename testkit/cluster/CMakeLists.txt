@@ -21,7 +21,6 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     api/test_registration.cpp
     api/typed_commands.cpp
     api/usage_checks.cpp
-    checkers/agreement_checker.cpp
     checkers/commit_checker.cpp
     checkers/election_checker.cpp
     checkers/lease_checker.cpp

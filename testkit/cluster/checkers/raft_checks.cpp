@@ -43,4 +43,21 @@ void raft_checks::on_send(const replica_view& replica, replica_id to, const peer
   commits_.on_send(replica, to, message);
 }
 
+void raft_checks::compare(const std::vector<replica_state>& replicas) const {
+  std::map<log_index, const replica_state*> first; // the first replica seen at each applied index
+  for (const auto& replica : replicas) {
+    if (!replica.checksum)
+      continue;
+    const auto applied = replica.core.commit_index();
+    const auto& other = *first.try_emplace(applied, &replica).first->second;
+    if (replica.checksum != other.checksum)
+      report_(fmt::format("state machine safety: {} and {} have applied {} entries and differ",
+                          to_string(other.core.self()), to_string(replica.core.self()), applied.value));
+  }
+  for (auto a = replicas.begin(); a != replicas.end(); ++a)
+    for (auto b = a + 1; b != replicas.end(); ++b)
+      if (auto violation = raft::invariant_checker::compare_logs(a->core, b->core))
+        report_(std::move(*violation));
+}
+
 } // namespace troupe::testkit

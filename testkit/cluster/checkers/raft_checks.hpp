@@ -16,6 +16,12 @@ class raft_checks {
     lease_checker::router_lease_fn lease_expiry;
   };
 
+  /// The log and state of a running replica.
+  struct replica_state {
+    const raft::core& core;
+    std::optional<std::uint64_t> checksum; ///< nullopt if it may not have applied all committed entries
+  };
+
   /// @param committed  the entries that are committed before the start
   raft_checks(const raft::configuration& members, const std::vector<raft::entry_ptr>& committed,
               const raft::options& options, lookups find, const violation_handler& report);
@@ -24,6 +30,8 @@ class raft_checks {
   void on_start(const replica_view& replica, bool has_recovered);
   void on_step(const replica_view& replica, const raft::effects& effects);
   void on_send(const replica_view& replica, replica_id to, const peer_message& message);
+  /// Checks Log Matching, and State Machine Safety for replicas at the same index (Raft paper, figure 3).
+  void compare(const std::vector<replica_state>& replicas) const;
   /// Remembers what a member had stored. A leader may still count its acknowledgements.
   void on_storage_lost(replica_id member, actors::memory_storage lost) {
     lost_.emplace(member, std::move(lost));

@@ -81,9 +81,8 @@ void course_cluster::route(replica_id from, std::string_view bytes) {
     return; // the answer to a message that the test has forged
   if (message->dst != no_replica)
     return transmit(from, message->dst, bytes);
-  for (auto id : ids())
-    if (id != from)
-      transmit(from, id, bytes);
+  for (const auto id : all_but(ids(), from))
+    transmit(from, id, bytes);
 }
 
 /// Scopes the trace context, so that the send is recorded as the cause of this delivery only.
@@ -100,14 +99,14 @@ void course_cluster::transmit(replica_id from, replica_id to, std::string_view b
 
 void course_cluster::trace_transit(replica_id from, replica_id to, std::string_view bytes,
                                    virtual_network::transit sent) {
-  auto labels = labels_of(bytes);
-  if (!is_client(from) && !is_client(to))
-    labels.mid = labels.key = "";
-  sim_.trace().recorder()->record_event({to_string(from), to_string(to), to_string(sent.status), labels.type,
-                                         labels.mid, bytes.size(), labels.key, sent.earliest()},
+  const bool has_client = is_client(from) || is_client(to);
+  const auto peek = std::bind_front(trace::peek_member, bytes);
+  const std::string mid(has_client ? peek("MID") : "");
+  sim_.trace().recorder()->record_event({to_string(from), to_string(to), to_string(sent.status), peek("type"),
+                                         mid, bytes.size(), has_client ? peek("key") : "", sent.earliest()},
                                         now());
   if (is_client(from))
-    requests_.records.try_emplace(labels.mid, trace::current);
+    requests_.records.try_emplace(mid, trace::current);
   if (sent.status == delivery_status::held)
     held_causes_[sim_.network().held_view().back().number] = trace::current;
 }

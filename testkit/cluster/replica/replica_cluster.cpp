@@ -141,9 +141,8 @@ std::unique_ptr<simulated_process> replica_cluster::make_process(machine& host) 
 
 json::directory replica_cluster::directory_of(replica_id self) const {
   std::vector<std::string> peers;
-  for (auto id : ids())
-    if (id != self)
-      peers.push_back(to_string(id));
+  for (const auto id : all_but(ids(), self))
+    peers.push_back(to_string(id));
   return {to_string(self), peers};
 }
 
@@ -157,16 +156,10 @@ void replica_cluster::deliver(replica_id to, std::string bytes, instant when) {
 }
 
 void replica_cluster::trace_drop(replica_id to, std::string_view bytes, std::string_view reason) {
-  if (!sim_.trace().recorder())
-    return;
-  const auto labels = labels_of(bytes);
-  sim_.trace().recorder()->record_event(
-      {labels.from, to_string(to), reason, labels.type, labels.mid, bytes.size()}, now());
-}
-
-message_labels labels_of(std::string_view bytes) {
-  const auto peek = [&](std::string_view member) { return std::string(trace::peek_member(bytes, member)); };
-  return {peek("src"), peek("type"), peek("MID"), peek("key")};
+  const auto peek = std::bind_front(trace::peek_member, bytes);
+  if (auto* const recorder = sim_.trace().recorder())
+    recorder->record_event({peek("src"), to_string(to), reason, peek("type"), peek("MID"), bytes.size()},
+                           now());
 }
 
 const actors::router& replica_cluster::router(replica_id id, call_name call) const {

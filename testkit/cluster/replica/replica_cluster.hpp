@@ -20,17 +20,6 @@
 
 namespace troupe::testkit {
 
-/// What a trace shows of a message; see trace::network_event. A field that the message lacks is empty.
-struct message_labels {
-  std::string from;
-  std::string type;
-  std::string mid;
-  std::string key;
-};
-
-/// Returns that for an encoded message.
-message_labels labels_of(std::string_view bytes);
-
 struct replica_settings {
   actors::router_options router{.reply_overflow_bytes = 0}; ///< as in troupe-replica
   json::limits transport{};

@@ -79,13 +79,9 @@ void fiber::run(std::function<void()> function) {
   resume();
 }
 
-void fiber::suspend() {
-  is_suspended_ = true;
-  switch_stack(stacks_->own, stacks_->caller);
-}
+void fiber::suspend() { switch_stack(stacks_->own, stacks_->caller); }
 
 void fiber::resume() {
-  is_suspended_ = false;
   entered_fiber = this;
   switch_stack(stacks_->caller, stacks_->own);
   if (thrown_)

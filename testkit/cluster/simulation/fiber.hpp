@@ -11,19 +11,18 @@ namespace troupe::testkit {
 class fiber {
  public:
   fiber();
-  /// Precondition: !is_suspended().
+  /// Precondition: no function is suspended.
   ~fiber();
   fiber(const fiber&) = delete;
   fiber& operator=(const fiber&) = delete;
 
   /// Returns when `function` has returned or has called `suspend`. Its exceptions propagate.
-  /// Precondition: !is_suspended().
+  /// Precondition: no function is suspended.
   void run(std::function<void()> function);
   /// Called by the function. Returns after `resume`. Must not be called while an exception is being handled.
   void suspend();
-  /// Continues the function, and returns like `run`. Precondition: is_suspended().
+  /// Continues the function, and returns like `run`. Precondition: it is suspended.
   void resume();
-  bool is_suspended() const { return is_suspended_; }
 
  private:
   struct stacks;
@@ -32,7 +31,6 @@ class fiber {
   std::unique_ptr<stacks> stacks_;
   std::function<void()> function_;
   std::exception_ptr thrown_;
-  bool is_suspended_ = false;
 };
 
 } // namespace troupe::testkit

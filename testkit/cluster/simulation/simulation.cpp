@@ -4,7 +4,6 @@
 #include "protocol/quote.hpp"
 #include "protocol/validation.hpp"
 #include "testkit/cluster/api/members.hpp"
-#include "testkit/cluster/checkers/agreement_checker.hpp"
 
 #include <algorithm>
 
@@ -272,13 +271,13 @@ void simulation::add_violation(std::string violation) {
 }
 
 void simulation::compare_replicas(bool with_states) {
-  std::vector<replica_state> replicas;
+  std::vector<raft_checks::replica_state> replicas;
   for (const auto& host : machines_)
     if (const auto* const group = host->actors()) // one that is held may not have applied all entries
       replicas.push_back({group->core(), with_states && !host->is_router_held()
                                              ? std::optional(host->checksum())
                                              : std::nullopt});
-  check_agreement(replicas, reporter());
+  checks_.compare(replicas);
 }
 
 std::string simulation::describe_run() const {

@@ -6,11 +6,10 @@
 
 namespace troupe::testkit {
 
-/// A machine's clocks. The monotonic one has a rate and an offset relative to true (simulation) time.
+/// A machine's clocks. The monotonic one has a rate and an offset relative to true (simulation) time, and
+/// starts with neither drift nor offset.
 class virtual_clock : public actors::node_clock {
  public:
-  /// Starts without drift or offset.
-  virtual_clock() = default;
   instant to_local(instant now) const override;
   instant from_local(instant local) const override;
 

@@ -147,9 +147,7 @@ actors::sync_result virtual_log::write_part(const raft::snapshot_part& part) {
 }
 
 actors::storage_space virtual_log::space() {
-  if (!node_.is_alive() || !log_)
-    return {};
-  return log_->space();
+  return node_.is_alive() && log_ ? log_->space() : actors::storage_space{};
 }
 
 bool virtual_log::is_stalled() { return node_.is_alive() && log_ && log_->is_stalled(); }

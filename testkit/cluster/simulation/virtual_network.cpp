@@ -6,6 +6,8 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <ranges>
+#include <utility>
 
 namespace troupe::testkit {
 
@@ -14,10 +16,7 @@ namespace {
 using node_set = std::set<replica_id>;
 
 std::string names_of(const node_set& nodes, const virtual_network::node_namer& name_of) {
-  std::string text;
-  for (const auto id : nodes)
-    text += (text.empty() ? "" : " ") + name_of(id);
-  return text;
+  return fmt::to_string(fmt::join(nodes | std::views::transform(name_of), " "));
 }
 
 /// Covers the links with few phrases, such as `0000 0001 to 0002`. Those that have most links come first.
@@ -91,19 +90,8 @@ std::string virtual_network::describe_qualities(const node_namer& name_of) const
 }
 
 std::string_view to_string(delivery_status status) {
-  switch (status) {
-  case delivery_status::sent:
-    return "sent";
-  case delivery_status::lost:
-    return "lost";
-  case delivery_status::duplicated:
-    return "duplicated";
-  case delivery_status::partitioned:
-    return "partitioned";
-  case delivery_status::held:
-    return "held";
-  }
-  return "?";
+  constexpr std::string_view names[] = {"sent", "lost", "duplicated", "partitioned", "held"};
+  return names[std::to_underlying(status)];
 }
 
 void virtual_network::isolate(const std::vector<replica_id>& inside,
