@@ -73,5 +73,5 @@ troupe_library(troupe_drills PRECOMPILE caf
     drills/state_report.cpp
     drills/message_filter.cpp
     drills/initial_state.cpp
-    drills/token_stream.cpp
+    drills/reader.cpp
   PUBLIC troupe_testkit)

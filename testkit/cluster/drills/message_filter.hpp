@@ -2,7 +2,6 @@
 // Selects the messages that a drill statement applies to.
 
 #include "protocol/messages.hpp"
-#include "testkit/cluster/drills/token_stream.hpp"
 
 #include <optional>
 #include <string>

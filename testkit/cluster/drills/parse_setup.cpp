@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <set>
 #include <type_traits>
 
@@ -15,70 +16,42 @@ constexpr std::size_t max_entries = 10'000;
 constexpr std::uint64_t max_term = 1'000'000'000;
 constexpr std::uint64_t max_bytes = 1 << 30;
 
-/// Parses `1 2: VALUE`. `parse_value` returns a setter, which is applied to each listed replica's log.
-template <class ParseValue>
-void update_logs(reader& in, setup& config, ParseValue parse_value) {
+/// Parses `1 2: VALUE`, and gives that value to each listed replica's log.
+template <auto field, auto read_value>
+void read_for_logs(reader& in, setup& config) {
   const auto ids = in.replicas();
   if (in.has_read_leader())
     in.throw_error("the setup has no leader yet");
-  in.require(":");
-  const auto setter = parse_value();
+  const auto value = std::invoke(read_value, in.require(":"));
   for (auto id : ids) {
-    setter(config.logs[id.value]);
+    config.logs[id.value].*field = value;
     config.logs[id.value].line = in.where().line;
   }
 }
 
-void read_log(reader& in, setup& config) {
-  update_logs(in, config, [&] {
-    std::vector<std::uint64_t> terms;
-    while (!in.done()) {
-      terms.push_back(in.number("an entry's term", 1, max_term));
-      if (terms.size() > 1 && terms.back() < terms[terms.size() - 2])
-        in.throw_error(fmt::format("log terms must not decrease, but {} follows {}", terms.back(),
-                                   terms[terms.size() - 2]));
-      if (terms.size() > max_entries)
-        in.throw_error(fmt::format("a log of more than {} entries", max_entries));
-    }
-    return [terms](initial_log& log) { log.terms = terms; };
-  });
+std::vector<std::uint64_t> read_log(reader& in) {
+  std::vector<std::uint64_t> terms;
+  while (!in.done()) {
+    const auto term = in.number("an entry's term", 1, max_term);
+    if (!terms.empty() && term < terms.back())
+      in.throw_error(fmt::format("log terms must not decrease, but {} follows {}", term, terms.back()));
+    terms.push_back(term);
+    if (terms.size() > max_entries)
+      in.throw_error(fmt::format("a log of more than {} entries", max_entries));
+  }
+  return terms;
 }
 
-void read_term(reader& in, setup& config) {
-  update_logs(in, config, [&] {
-    return [term = in.number("a term", 0, max_term)](initial_log& log) { log.term = term; };
-  });
-}
-
-void read_vote(reader& in, setup& config) {
-  update_logs(in, config,
-              [&] { return [candidate = in.replica()](initial_log& log) { log.voted_for = candidate; }; });
-}
-
-void read_commit(reader& in, setup& config) {
-  update_logs(in, config, [&] {
-    return [index = in.number("an index", 0, max_entries)](initial_log& log) { log.commit = index; };
-  });
-}
-
-void read_snapshot(reader& in, setup& config) {
-  update_logs(in, config, [&] {
-    return [index = in.number("an index", 0, max_entries)](initial_log& log) { log.snapshot = index; };
-  });
-}
+std::uint64_t read_term(reader& in) { return in.number("a term", 0, max_term); }
+std::uint64_t read_index(reader& in) { return in.number("an index", 0, max_entries); }
 
 /// `entry 3 of term 2: client A puts x=1`
 void read_entry(reader& in, setup& config) {
-  initial_entry entry;
-  entry.line = in.where().line;
-  entry.index = in.number("an entry's index", 1, max_entries);
-  in.require("of");
-  in.require("term");
-  entry.term = in.number("an entry's term", 1, max_term);
-  in.require(":");
-  in.require("client");
-  entry.client = in.word("a client name");
-  entry.write = read_command(in);
+  initial_entry entry{.index = in.number("an entry's index", 1, max_entries),
+                      .term = in.require("of").require("term").number("an entry's term", 1, max_term),
+                      .client = in.require(":").require("client").word("a client name"),
+                      .write = read_command(in),
+                      .line = in.where().line};
   if (entry.write[0] == "GET")
     in.throw_error("a log entry cannot be a read-only command");
   config.entries.push_back(std::move(entry));
@@ -92,21 +65,20 @@ bool read_yes_or_no(reader& in) {
 }
 
 void read_option(reader& in, setup& config) {
-  static constexpr std::array names{"election_timeout",
-                                    "heartbeat",
-                                    "lease",
-                                    "retry",
-                                    "commit_notice",
-                                    "startup_delay",
-                                    "leader_contact_timeout",
-                                    "snapshot_after",
-                                    "one_entry_per_append",
-                                    "replication"};
-  const std::string_view name = names[in.one_of(names, "option")];
+  const std::vector<std::string_view> names{"election_timeout",
+                                            "heartbeat",
+                                            "lease",
+                                            "retry",
+                                            "commit_notice",
+                                            "startup_delay",
+                                            "leader_contact_timeout",
+                                            "snapshot_after",
+                                            "one_entry_per_append",
+                                            "replication"};
+  const auto name = names[in.one_of(names, "option")];
   if (name == "election_timeout") {
     config.raft.election_timeout_min = in.time("the minimum election timeout");
-    in.require("..");
-    config.raft.election_timeout_max = in.time("the maximum election timeout");
+    config.raft.election_timeout_max = in.require("..").time("the maximum election timeout");
   } else if (name == "heartbeat") {
     config.raft.heartbeat_interval = in.time("the heartbeat interval");
     // By default, nothing is retransmitted before the next heartbeat.
@@ -126,7 +98,7 @@ void read_option(reader& in, setup& config) {
   } else if (name == "one_entry_per_append") {
     config.one_entry_per_append = read_yes_or_no(in);
   } else if (name == "replication") {
-    config.raft.replication = in.one_of(std::array{"quorum", "all"}, "policy") == 0
+    config.raft.replication = in.one_of({"quorum", "all"}, "policy") == 0
                                   ? raft::replication_mode::minimal_quorum
                                   : raft::replication_mode::all_followers;
   }
@@ -146,20 +118,20 @@ std::size_t find_mismatch(const std::vector<std::uint64_t>& a, const std::vector
 }
 
 struct setup_line {
-  std::string_view keyword;
+  std::string_view name;
   void (*read)(reader&, setup&);
 };
 
 constexpr std::array setup_lines{
-    setup_line{"commit", read_commit},
+    setup_line{"commit", read_for_logs<&initial_log::commit, read_index>},
     setup_line{"entry", read_entry},
     setup_line{"learners", [](reader& in, setup& config) { config.learners = in.replicas(); }},
-    setup_line{"log", read_log},
+    setup_line{"log", read_for_logs<&initial_log::terms, read_log>},
     setup_line{"seed", [](reader& in, setup& config) { config.seed = in.number("a seed", 0, UINT64_MAX); }},
     setup_line{"set", read_option},
-    setup_line{"snapshot", read_snapshot},
-    setup_line{"term", read_term},
-    setup_line{"vote", read_vote},
+    setup_line{"snapshot", read_for_logs<&initial_log::snapshot, read_index>},
+    setup_line{"term", read_for_logs<&initial_log::term, read_term>},
+    setup_line{"vote", read_for_logs<&initial_log::voted_for, &reader::replica>},
     setup_line{"voters", [](reader& in, setup& config) { config.voters = in.replicas(); }},
 };
 
@@ -180,7 +152,7 @@ void check_log(const setup& config, std::size_t number, const std::string& file_
   // Committed entries must be on a majority, or a leader could be elected without them (section 5.4.3).
   const auto voters = members_of(config).voters;
   for (std::size_t i = 0; i < log.committed(); ++i) {
-    const auto holders = std::count_if(voters.begin(), voters.end(), [&](replica_id voter) {
+    const auto holders = std::ranges::count_if(voters, [&](replica_id voter) {
       const auto& terms = config.logs[voter.value].terms;
       return terms.size() > i && terms[i] == log.terms[i];
     });
@@ -202,7 +174,7 @@ void check_members(const setup& config, const source_position& where) {
 void check_entries(const setup& config, const std::string& file_name) {
   std::set<std::pair<std::uint64_t, std::uint64_t>> known;
   for (const auto& entry : config.entries) {
-    const bool exists = std::any_of(config.logs.begin(), config.logs.end(), [&entry](const initial_log& log) {
+    const bool exists = std::ranges::any_of(config.logs, [&entry](const initial_log& log) {
       return log.terms.size() >= entry.index && log.terms[entry.index - 1] == entry.term;
     });
     if (!exists)
@@ -232,16 +204,10 @@ raft::configuration members_of(const setup& config) {
   return members;
 }
 
-std::string setup_keywords() {
-  std::string all;
-  for (const auto& line : setup_lines)
-    all += fmt::format("{}{}", all.empty() ? "" : ", ", line.keyword);
-  return all;
-}
+std::vector<std::string_view> setup_keywords() { return names_in(setup_lines); }
 
-bool read_setup_line(const std::string& keyword, reader& in, setup& config) {
-  const auto found = std::find_if(setup_lines.begin(), setup_lines.end(),
-                                  [&](const setup_line& line) { return line.keyword == keyword; });
+bool read_setup_line(const std::string& name, reader& in, setup& config) {
+  const auto found = std::ranges::find(setup_lines, name, &setup_line::name);
   if (found == setup_lines.end())
     return false;
   found->read(in, config);

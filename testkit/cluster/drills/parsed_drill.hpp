@@ -5,6 +5,7 @@
 #include "actors/disk/input_file.hpp"
 #include "actors/router.hpp"
 #include "protocol/command.hpp"
+#include "protocol/quote.hpp"
 #include "protocol/raft/core.hpp"
 #include "testkit/cluster/api/members.hpp"
 #include "testkit/cluster/drills/message_filter.hpp"
@@ -12,6 +13,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -269,6 +271,11 @@ struct parsed_drill {
 };
 
 inline constexpr disk::file_kind drill_file{"a drill"};
+
+/// An invalid drill. `what()` is one line: `FILE:LINE: message`.
+struct parse_error : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
 
 /// Throws parse_error for invalid input.
 parsed_drill parse(std::string_view text, const std::string& file_name);

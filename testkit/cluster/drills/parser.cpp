@@ -10,14 +10,8 @@ namespace troupe::testkit::drills {
 
 namespace {
 
-constexpr std::size_t max_replicas = 21;
 constexpr std::uint64_t max_events = 1'000'000;
 constexpr std::uint64_t max_proposals = 10'000;
-
-struct keyword {
-  std::string_view name;
-  action (*read)(reader&);
-};
 
 action read_process_change(process_change what, reader& in) { return change_process{what, in.replicas()}; }
 
@@ -32,43 +26,27 @@ action read_elect(reader& in) {
 }
 
 cut read_links(reader& in) {
-  cut result;
-  result.from = in.replicas();
-  result.both_ways = in.accept("from");
-  if (!result.both_ways)
-    in.require("to");
-  result.to = in.replicas();
-  return result;
+  auto from = in.replicas();
+  const bool both_ways = in.accept("from");
+  return {std::move(from), (both_ways ? in : in.require("to")).replicas(), both_ways};
 }
 
 action read_transfer(reader& in) {
-  transfer result;
-  in.require("from");
-  result.from = in.replica();
-  in.require("to");
-  result.to = in.replica();
-  return result;
+  return transfer{in.require("from").replica(), in.require("to").replica()};
 }
 
 /// `add 4 at 1`, `add 4 as learner at 1`
 action read_add(reader& in) {
-  change_members result;
-  result.replicas = in.replicas();
-  if (in.accept("as")) {
-    if (!in.accept("learners"))
-      in.require("learner");
-    result.role = member_role::learner;
-  }
-  in.require("at");
-  result.at = in.replica();
-  return result;
+  auto ids = in.replicas();
+  const bool is_learner = in.accept("as");
+  if (is_learner && !in.accept("learners"))
+    in.require("learner");
+  return change_members{std::move(ids), is_learner ? member_role::learner : member_role::voter,
+                        in.require("at").replica()};
 }
 
 action read_member_change(member_role role, reader& in) {
-  change_members result{in.replicas(), role, no_replica};
-  in.require("at");
-  result.at = in.replica();
-  return result;
+  return change_members{in.replicas(), role, in.require("at").replica()};
 }
 
 action read_storage(reader& in) {
@@ -80,40 +58,21 @@ action read_storage(reader& in) {
   return slow_storage{std::move(ids), in.time("a duration")};
 }
 
-action read_advance(reader& in) {
-  advance result;
-  result.replicas = in.replicas();
-  in.require("by");
-  result.time = in.time("a duration");
-  return result;
-}
+action read_advance(reader& in) { return advance{in.replicas(), in.require("by").time("a duration")}; }
 
 action read_deliver(reader& in) {
-  deliver result;
-  result.messages = in.read_filter();
-  if (in.accept("in")) {
+  auto messages = in.read_filter();
+  const bool in_flight_only = in.accept("in");
+  if (in_flight_only)
     in.require("flight");
-    result.in_flight_only = true;
-  }
-  result.backwards = in.accept("backwards");
-  return result;
+  return deliver{std::move(messages), in_flight_only, in.accept("backwards")};
 }
 
-action read_keep(reader& in) {
-  keep result;
-  result.messages = in.read_filter();
-  in.require("as");
-  result.name = in.text("a name");
-  return result;
-}
+action read_keep(reader& in) { return keep{in.read_filter(), in.require("as").text("a name")}; }
 
 action read_propose(reader& in) {
-  propose result;
-  if (in.next_is_number())
-    result.count = in.number("a count", 1, max_proposals);
-  in.require("at");
-  result.at = in.replica();
-  return result;
+  const auto count = in.next_is_number() ? in.number("a count", 1, max_proposals) : 1;
+  return propose{count, in.require("at").replica()};
 }
 
 action read_request(command request, reader& in) {
@@ -121,9 +80,7 @@ action read_request(command request, reader& in) {
 }
 
 action read_put(reader& in) {
-  const auto key = in.text("a key");
-  in.require("=");
-  return read_request({"SET", key, in.text("a value")}, in);
+  return read_request({"SET", in.text("a key"), in.require("=").text("a value")}, in);
 }
 
 action read_action(const std::string& name, reader& in);
@@ -193,11 +150,8 @@ action read_action(const std::string& name, reader& in) {
   const auto found = std::ranges::find(keywords, name, &keyword::name);
   if (found != keywords.end())
     return found->read(in);
-  std::string known;
-  for (const auto& candidate : keywords)
-    known += fmt::format("{}, ", candidate.name);
-  in.throw_error(fmt::format("unknown statement {}; expected one of: {}or a setup keyword: {}", quote(name),
-                             known, setup_keywords()));
+  in.throw_error(fmt::format("unknown statement {}; expected one of: {}, or a setup keyword: {}", quote(name),
+                             fmt::join(names_in(keywords), ", "), fmt::join(setup_keywords(), ", ")));
 }
 
 } // namespace
@@ -212,14 +166,14 @@ void parser::parse_line(std::string_view line) {
   reader in(line, location(), drill_.setup.replicas);
   if (in.done())
     return;
-  const auto keyword = in.word("a statement");
-  if (keyword == "start")
+  const auto name = in.word("a statement");
+  if (name == "start")
     start(in);
   else if (drill_.setup.replicas == 0)
-    in.throw_error(fmt::format("{} before \"start N replicas\"", quote(keyword)));
-  else if (!parse_setup_line(keyword, in))
+    in.throw_error(fmt::format("{} before \"start N replicas\"", quote(name)));
+  else if (!parse_setup_line(name, in))
     check_names(drill_.statements.emplace_back(
-        statement{line_, trimmed(line), read_action(keyword, in), in.has_read_leader(), in.max_rounds()}));
+        statement{line_, trimmed(line), read_action(name, in), in.has_read_leader(), in.max_rounds()}));
   in.finish();
 }
 
@@ -236,7 +190,7 @@ void parser::parse_title(std::string_view line) {
 }
 
 void parser::check_text(std::string_view line) const {
-  const auto bad = std::find_if(line.begin(), line.end(), [](char ch) {
+  const auto bad = std::ranges::find_if(line, [](char ch) {
     const auto byte = static_cast<unsigned char>(ch);
     return (byte < 0x20 && ch != '\t' && ch != '\r') || byte == 0x7F;
   });
@@ -257,15 +211,15 @@ void parser::start(reader& in) {
     in.require("replicas");
 }
 
-bool parser::parse_setup_line(const std::string& keyword, reader& in) {
-  if (!read_setup_line(keyword, in, drill_.setup))
+bool parser::parse_setup_line(const std::string& name, reader& in) {
+  if (!read_setup_line(name, in, drill_.setup))
     return false;
   if (!drill_.statements.empty())
-    in.throw_error(fmt::format("{} must precede the first statement on line {}", quote(keyword),
+    in.throw_error(fmt::format("{} must precede the first statement on line {}", quote(name),
                                drill_.statements.front().line));
   if (in.has_read_leader())
     in.throw_error("the setup has no leader yet");
-  if (keyword == "entry")
+  if (name == "entry")
     client_names_.insert(drill_.setup.entries.back().client);
   return true;
 }
@@ -294,101 +248,7 @@ void parser::check_names(const statement& stmt) {
 }
 
 std::string format_ids(const std::vector<replica_id>& ids) {
-  std::string text;
-  for (auto id : ids)
-    text += fmt::format("{}{}", text.empty() ? "" : " ", number_of(id));
-  return text;
-}
-
-// ---- shared operands
-
-std::vector<replica_id> reader::all_replicas() const {
-  std::vector<replica_id> all;
-  for (std::size_t i = 0; i < replicas_; ++i)
-    all.push_back({static_cast<std::uint16_t>(i)});
-  return all;
-}
-
-replica_id reader::replica() {
-  if (accept("leader")) {
-    has_read_leader_ = true;
-    return leader_;
-  }
-  const auto value = number("a replica number", 0, UINT64_MAX);
-  if (value < 1 || value > replicas_) {
-    const auto remedy = fmt::format(R"(. To add it later, begin with "start {} replicas" and "voters 1..{}")",
-                                    value, replicas_);
-    throw_error(fmt::format("there is no replica {}: they are numbered from 1 to {}{}", value, replicas_,
-                            value > 0 && value <= max_replicas ? remedy : ""));
-  }
-  return {static_cast<std::uint16_t>(value - 1)};
-}
-
-void reader::read_round_limit() {
-  max_rounds_ = number("a number of rounds", 1, UINT64_MAX);
-  if (!accept("round"))
-    require("rounds");
-  require("of");
-}
-
-std::vector<replica_id> reader::replicas() {
-  if (accept("all"))
-    return all_replicas();
-  std::set<replica_id> found;
-  do {
-    const auto first = replica();
-    const auto last = accept("..") ? replica() : first;
-    if (first != last && (first == no_replica || last == no_replica))
-      throw_error("a range cannot begin or end with the leader");
-    if (last < first)
-      throw_error(fmt::format("empty range {}..{}", number_of(first), number_of(last)));
-    for (unsigned i = first.value; i <= last.value; ++i)
-      found.insert({static_cast<std::uint16_t>(i)});
-    accept("and");
-  } while (next_is_number() || next_is("leader"));
-  return {found.begin(), found.end()};
-}
-
-message_filter reader::read_simple_filter() {
-  drills::message_filter filter;
-  if (accept("oldest"))
-    filter.pick = pick_mode::oldest;
-  else if (accept("newest"))
-    filter.pick = pick_mode::newest;
-  if (!accept("all"))
-    do {
-      filter.types.push_back(one_of(message_types(), "message type"));
-      accept("and");
-    } while (!done() && !next_is("from") && !next_is("to") && !next_is("with") && !next_is("except") &&
-             !next_is("as") && !next_is("in") && !next_is("sent") && !next_is("backwards"));
-  if (accept("from"))
-    filter.from = replicas();
-  if (accept("to"))
-    filter.to = replicas();
-  if (accept("with"))
-    do {
-      const auto name = word("a field");
-      if (!is_field(name))
-        throw_error(fmt::format("no message has a field {}", quote(name)));
-      filter.conditions.push_back({name, accept("yes")  ? 1
-                                         : accept("no") ? 0
-                                                        : number("a field's value", 0, UINT64_MAX)});
-      accept("and");
-    } while (!done() && !next_is("except") && !next_is("as") && !next_is("in") && !next_is("sent") &&
-             !next_is("backwards"));
-  return filter;
-}
-
-message_filter reader::read_filter() {
-  if (accept("message")) {
-    message_filter one;
-    one.number = number("the number of a message", 1, UINT64_MAX);
-    return one;
-  }
-  auto filter = read_simple_filter();
-  while (accept("except"))
-    filter.exclusions.push_back(read_simple_filter());
-  return filter;
+  return fmt::to_string(fmt::join(ids | std::views::transform(number_of), " "));
 }
 
 // ---- entry points

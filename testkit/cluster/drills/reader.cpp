@@ -1,9 +1,11 @@
-#include "testkit/cluster/drills/token_stream.hpp"
+#include "testkit/cluster/drills/parser.hpp"
 
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <optional>
+
+#include <fmt/format.h>
 
 namespace troupe::testkit::drills {
 
@@ -53,7 +55,8 @@ void throw_error(const source_position& where, const std::string& what) {
   throw parse_error(fmt::format("{}:{}: {}", where.file_name, where.line, what));
 }
 
-token_stream::token_stream(std::string_view line, source_position where) : where_(std::move(where)) {
+reader::reader(std::string_view line, source_position where, std::size_t replicas, replica_id leader)
+    : where_(std::move(where)), replicas_(replicas), leader_(leader) {
   constexpr std::string_view space = " \t\r,";
   constexpr std::string_view punctuation = ":=[]";
   while (!line.empty() && line.front() != '#') {
@@ -72,8 +75,7 @@ token_stream::token_stream(std::string_view line, source_position where) : where
       continue;
     }
     if (is_word_char(ch))
-      length =
-          static_cast<std::size_t>(std::find_if_not(line.begin(), line.end(), is_word_char) - line.begin());
+      length = static_cast<std::size_t>(std::ranges::find_if_not(line, is_word_char) - line.begin());
     else if (line.starts_with(".."))
       length = 2;
     else if (punctuation.find(ch) == punctuation.npos)
@@ -83,50 +85,50 @@ token_stream::token_stream(std::string_view line, source_position where) : where
   }
 }
 
-bool token_stream::next_is(std::string_view word) const {
+bool reader::next_is(std::string_view word) const {
   return !done() && !tokens_[next_].is_quoted && tokens_[next_].text == word;
 }
 
-bool token_stream::accept(std::string_view word) {
+bool reader::accept(std::string_view word) {
   if (!next_is(word))
     return false;
   ++next_;
   return true;
 }
 
-void token_stream::require(std::string_view word) {
+reader& reader::require(std::string_view word) {
   if (accept(word))
-    return;
+    return *this;
   if (done())
     throw_error(fmt::format("{} is missing at the end of the line", quote(word)));
   throw_error(fmt::format("expected {}, got {}", quote(word), quote(tokens_[next_].text)));
 }
 
-void token_stream::finish() const {
+void reader::finish() const {
   if (!done())
     throw_error(fmt::format("unexpected trailing token {}", quote(tokens_[next_].text)));
 }
 
-const token_stream::token& token_stream::take(std::string_view what) {
+const reader::token& reader::take(std::string_view what) {
   if (done())
     throw_error(fmt::format("{} is missing at the end of the line", what));
   return tokens_[next_++];
 }
 
-std::string token_stream::text(std::string_view what) { return take(what).text; }
+std::string reader::text(std::string_view what) { return take(what).text; }
 
-std::string token_stream::word(std::string_view what) {
+std::string reader::word(std::string_view what) {
   const auto& current = take(what);
   if (current.is_quoted || !is_word_char(current.text.front()))
     throw_error(fmt::format("expected {}, got {}", what, quote(current.text)));
   return current.text;
 }
 
-bool token_stream::next_is_number() const {
+bool reader::next_is_number() const {
   return !done() && !tokens_[next_].is_quoted && is_digit(tokens_[next_].text.front());
 }
 
-std::uint64_t token_stream::number(std::string_view what, std::uint64_t min, std::uint64_t max) {
+std::uint64_t reader::number(std::string_view what, std::uint64_t min, std::uint64_t max) {
   const auto& current = take(what);
   const auto value = current.is_quoted ? std::nullopt : to_number(current.text);
   if (!value || *value < min || *value > max)
@@ -135,22 +137,113 @@ std::uint64_t token_stream::number(std::string_view what, std::uint64_t min, std
   return *value;
 }
 
-duration token_stream::time(std::string_view what) {
+duration reader::time(std::string_view what) {
   const auto& current = take(what);
-  const auto digits = static_cast<std::size_t>(
-      std::find_if_not(current.text.begin(), current.text.end(), is_digit) - current.text.begin());
+  const auto digits =
+      static_cast<std::size_t>(std::ranges::find_if_not(current.text, is_digit) - current.text.begin());
   const auto count =
       current.is_quoted ? std::nullopt : to_number(std::string_view(current.text).substr(0, digits));
   const auto unit = digits < current.text.size() ? current.text.substr(digits)
                     : done()                     ? ""
                                                  : tokens_[next_++].text;
-  const auto known = std::find_if(time_units.begin(), time_units.end(),
-                                  [&unit](const time_unit& candidate) { return candidate.name == unit; });
+  const auto known = std::ranges::find(time_units, unit, &time_unit::name);
   if (!count || known == time_units.end() ||
       *count > static_cast<std::uint64_t>(max_duration / known->length))
     throw_error(
         fmt::format("{} must be a number and unit up to an hour, such as 20 us, 500 ms, 2 s or 1 min", what));
   return static_cast<duration::rep>(*count) * known->length;
+}
+
+std::size_t reader::one_of(const std::vector<std::string_view>& names, std::string_view what) {
+  const auto name = word(what);
+  const auto found = std::ranges::find(names, name);
+  if (found == names.end())
+    throw_error(fmt::format("unknown {} {}; expected one of: {}", what, quote(name), fmt::join(names, ", ")));
+  return static_cast<std::size_t>(found - names.begin());
+}
+
+// ---- shared operands
+
+replica_id reader::replica() {
+  if (accept("leader")) {
+    has_read_leader_ = true;
+    return leader_;
+  }
+  const auto value = number("a replica number", 0, UINT64_MAX);
+  if (value < 1 || value > replicas_) {
+    const auto remedy = fmt::format(R"(. To add it later, begin with "start {} replicas" and "voters 1..{}")",
+                                    value, replicas_);
+    throw_error(fmt::format("there is no replica {}: they are numbered from 1 to {}{}", value, replicas_,
+                            value > 0 && value <= max_replicas ? remedy : ""));
+  }
+  return {static_cast<std::uint16_t>(value - 1)};
+}
+
+void reader::read_round_limit() {
+  max_rounds_ = number("a number of rounds", 1, UINT64_MAX);
+  if (!accept("round"))
+    require("rounds");
+  require("of");
+}
+
+std::vector<replica_id> reader::replicas() {
+  if (accept("all"))
+    return all_replicas();
+  std::set<replica_id> found;
+  do {
+    const auto first = replica();
+    const auto last = accept("..") ? replica() : first;
+    if (first != last && (first == no_replica || last == no_replica))
+      throw_error("a range cannot begin or end with the leader");
+    if (last < first)
+      throw_error(fmt::format("empty range {}..{}", number_of(first), number_of(last)));
+    for (unsigned i = first.value; i <= last.value; ++i)
+      found.insert({static_cast<std::uint16_t>(i)});
+    accept("and");
+  } while (next_is_number() || next_is("leader"));
+  return {found.begin(), found.end()};
+}
+
+message_filter reader::read_simple_filter() {
+  drills::message_filter filter;
+  if (accept("oldest"))
+    filter.pick = pick_mode::oldest;
+  else if (accept("newest"))
+    filter.pick = pick_mode::newest;
+  if (!accept("all"))
+    do {
+      filter.types.push_back(one_of(message_types(), "message type"));
+      accept("and");
+    } while (!done() && !next_is("from") && !next_is("to") && !next_is("with") && !next_is("except") &&
+             !next_is("as") && !next_is("in") && !next_is("sent") && !next_is("backwards"));
+  if (accept("from"))
+    filter.from = replicas();
+  if (accept("to"))
+    filter.to = replicas();
+  if (accept("with"))
+    do {
+      const auto name = word("a field");
+      if (!is_field(name))
+        throw_error(fmt::format("no message has a field {}", quote(name)));
+      filter.conditions.push_back({name, accept("yes")  ? 1
+                                         : accept("no") ? 0
+                                                        : number("a field's value", 0, UINT64_MAX)});
+      accept("and");
+    } while (!done() && !next_is("except") && !next_is("as") && !next_is("in") && !next_is("sent") &&
+             !next_is("backwards"));
+  return filter;
+}
+
+message_filter reader::read_filter() {
+  if (accept("message")) {
+    message_filter one;
+    one.number = number("the number of a message", 1, UINT64_MAX);
+    return one;
+  }
+  auto filter = read_simple_filter();
+  while (accept("except"))
+    filter.exclusions.push_back(read_simple_filter());
+  return filter;
 }
 
 } // namespace troupe::testkit::drills
