@@ -11,6 +11,13 @@ namespace {
 /// More than any drill needs. An endless message exchange is a bug in the replicas.
 constexpr std::size_t max_deliveries = 100'000;
 
+/// Returns `ok`, `ok VALUE`, or the value that a failed compare-and-swap found.
+std::string describe_ok(const command& sent, const std::string& value) {
+  if (sent[0] == "CAS" && value != sent[2])
+    return "mismatch, found " + value;
+  return sent[0] == "GET" ? "ok " + value : "ok";
+}
+
 } // namespace
 
 void runner::on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
@@ -21,19 +28,19 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
   if (!envelope)
     return;
   if (is_client(to))
-    return on_reply(from, to, *envelope);
-  if (is_client(from) && cluster_.running(to)) {
-    unanswered_[{envelope->mid.value_or(""), to}] = sim_.at(to).incarnation();
-    lost_mids_.erase(envelope->mid.value_or(""));
+    return on_reply(from, *envelope);
+  if (is_client(from)) {
+    const auto mid = envelope->mid.value_or("");
+    if (cluster_.running(to)) {
+      unanswered_[{mid, to}] = sim_.at(to).incarnation();
+      lost_mids_.erase(mid);
+    } else if (const auto* const request = cluster_.find_request(mid)) {
+      narrate(
+          {.text = fmt::format("{} does not receive {}", number_of(to), describe_command(request->command)),
+           .reason = "it is down, and a client that gets no reply must try another replica (section 8)"});
+    }
+    return log_event(fmt::format("client -> {}  {} {}", format_id(to), envelope->type, mid));
   }
-  if (const auto* const request =
-          is_client(from) ? cluster_.find_request(envelope->mid.value_or("")) : nullptr;
-      request && !cluster_.running(to))
-    narrate({.text = fmt::format("{} does not receive {}", number_of(to), describe_request(*request)),
-             .reason = "it is down, and a client that gets no reply must try another replica (section 8)"});
-  if (is_client(from))
-    return log_event(
-        fmt::format("client -> {}  {} {}", format_id(to), envelope->type, envelope->mid.value_or("")));
   auto message = try_decode(to, bytes);
   if (!message) // called from an actor, so must not throw; a statement that needs the message fails later
     return;
@@ -44,44 +51,22 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
                         status == delivery_status::partitioned ? "  (lost: the link is cut)" : ""));
 }
 
-/// Returns `ok`, `ok VALUE`, or the value that a failed compare-and-swap found.
-std::string runner::describe_ok(const json::envelope& reply) const {
-  const auto* request = cluster_.find_request(reply.mid.value_or(""));
-  if (!request)
-    return "ok";
-  const auto& sent = request->command;
-  const auto value = reply.value.value_or("");
-  if (sent[0] == "CAS" && value != sent[2])
-    return fmt::format("mismatch, found {}", value);
-  return sent[0] == "GET" ? "ok " + value : "ok";
-}
-
-void runner::on_reply(replica_id from, replica_id, const json::envelope& reply) {
-  std::string text;
-  switch (reply.kind) {
-  case json::message_kind::ok:
-    text = describe_ok(reply);
-    break;
-  case json::message_kind::redirect:
+void runner::on_reply(replica_id from, const json::envelope& reply) {
+  const auto mid = reply.mid.value_or("");
+  const auto* const request = cluster_.find_request(mid);
+  auto text = reply.type;
+  if (reply.kind == json::message_kind::redirect)
     text = fmt::format("redirect to {}", number_of(reply.leader));
-    break;
-  case json::message_kind::fail:
-    text = "fail";
-    break;
-  case json::message_kind::hello:
-  case json::message_kind::other:
-    text = reply.type;
-    break;
-  }
-  log_event(fmt::format("{} -> client  {} {}", format_id(from), reply.mid.value_or(""), text));
-  auto& replies = replies_[reply.mid.value_or("")];
-  const bool is_repeat = reply.kind == json::message_kind::ok && std::ranges::count(replies, text) > 0;
-  if (const auto* request = cluster_.find_request(reply.mid.value_or("")))
+  else if (reply.kind == json::message_kind::ok && request)
+    text = describe_ok(request->command, reply.value.value_or(""));
+  log_event(fmt::format("{} -> client  {} {}", format_id(from), mid, text));
+  const bool is_repeat = reply.kind == json::message_kind::ok && std::ranges::contains(replies_[mid], text);
+  if (request)
     narrate_reply(from, *request, text, is_repeat);
-  unanswered_.erase({reply.mid.value_or(""), from});
+  unanswered_.erase({mid, from});
   if (!is_repeat)
-    repliers_[reply.mid.value_or("")] = from;
-  replies.push_back(std::move(text));
+    repliers_[mid] = from;
+  replies_[mid].push_back(std::move(text));
 }
 
 std::optional<peer_message> runner::try_decode(replica_id to, std::string_view bytes) {
@@ -138,9 +123,7 @@ runner::held_message runner::take(std::uint64_t number) {
 }
 
 const runner::held_message& runner::peek(std::uint64_t number) {
-  const auto& held = sim_.network().held_view();
-  return *std::find_if(held.begin(), held.end(),
-                       [&](const auto& message) { return message.number == number; });
+  return *std::ranges::find(sim_.network().held_view(), number, &held_message::number);
 }
 
 std::string runner::describe_in_flight() {
@@ -162,15 +145,6 @@ void runner::deliver_message(const held_message& message) {
   run_until_idle();
 }
 
-/// Does not deliver messages that are sent in response.
-void runner::deliver_in_flight(const message_filter& filter, bool backwards) {
-  auto found = find(filter, true);
-  if (backwards)
-    std::reverse(found.begin(), found.end());
-  for (auto number : found)
-    deliver_message(take(number));
-}
-
 void runner::deliver_until_quiescent(const message_filter& filter, bool backwards) {
   std::uint64_t end_of_wave = 0; // the messages that were in flight together are drawn together
   for (std::size_t i = 0; i < max_deliveries; ++i) {
@@ -190,9 +164,13 @@ void runner::deliver_until_quiescent(const message_filter& filter, bool backward
 }
 
 void runner::execute(const deliver& step) {
-  find_required(step.messages, true);
-  step.in_flight_only ? deliver_in_flight(step.messages, step.backwards)
-                      : deliver_until_quiescent(step.messages, step.backwards);
+  auto in_flight = find_required(step.messages, true);
+  if (!step.in_flight_only)
+    return deliver_until_quiescent(step.messages, step.backwards);
+  if (step.backwards)
+    std::ranges::reverse(in_flight);
+  for (auto number : in_flight)
+    deliver_message(take(number));
 }
 
 void runner::execute(const drop& step) {

@@ -68,11 +68,10 @@ std::string runner::describe_state() {
 }
 
 std::string runner::value_of(property prop, replica_id id) const {
-  static constexpr std::array roles{"follower", "pre_candidate", "candidate", "leader"};
   const auto& core = cluster_.core(id);
   switch (prop) {
   case property::role:
-    return roles[static_cast<std::size_t>(core.role())];
+    return std::string(to_string(core.role()));
   case property::term:
     return std::to_string(core.term().value);
   case property::vote:
@@ -177,10 +176,9 @@ void runner::execute(const expect_messages& step) {
            fmt::format("{} matching messages; {}", found, describe_in_flight()));
     return;
   }
-  const auto found =
-      static_cast<std::uint64_t>(std::count_if(sent_.begin(), sent_.end(), [&](const auto& message) {
-        return step.messages.matches(message.from, message.to, message.message);
-      }));
+  const auto found = static_cast<std::uint64_t>(std::ranges::count_if(sent_, [&](const auto& message) {
+    return step.messages.matches(message.from, message.to, message.message);
+  }));
   if (found != step.count)
     fail(fmt::format("{} matching messages sent", step.count),
          fmt::format("{} matching messages sent", found));
@@ -190,10 +188,7 @@ void runner::execute(const expect_messages& step) {
 
 void runner::execute(const expect_violation& step) {
   const auto violations = cluster_.verify();
-  const bool found = std::any_of(violations.begin(), violations.end(), [&](const std::string& violation) {
-    return violation.find(step.text) != violation.npos;
-  });
-  if (!found)
+  if (std::ranges::none_of(violations, [&](const std::string& text) { return text.contains(step.text); }))
     fail(fmt::format("violation: {}", step.text),
          violations.empty()
              ? "no violation"
@@ -203,22 +198,19 @@ void runner::execute(const expect_violation& step) {
 
 /// A violation fails the statement that caused it, unless an `expect violation` follows.
 std::optional<failure> runner::find_violation(const statement& after) {
-  if (cluster_.violations().empty() || expects_violation_after(after))
+  const auto expects_it = [&](const statement& later) {
+    return later.line > after.line && std::holds_alternative<expect_violation>(later.action);
+  };
+  if (cluster_.violations().empty() || std::ranges::any_of(drill_.statements, expects_it))
     return std::nullopt;
   return find_unexpected(cluster_.violations(), after);
-}
-
-bool runner::expects_violation_after(const statement& stmt) const {
-  return std::any_of(drill_.statements.begin(), drill_.statements.end(), [&stmt](const statement& other) {
-    return other.line > stmt.line && std::holds_alternative<expect_violation>(other.action);
-  });
 }
 
 std::optional<failure> runner::find_unexpected(const std::vector<std::string>& violations,
                                                const statement& stmt) {
   for (const auto& violation : violations)
-    if (std::none_of(expected_violations_.begin(), expected_violations_.end(),
-                     [&](const std::string& text) { return violation.find(text) != violation.npos; }))
+    if (std::ranges::none_of(expected_violations_,
+                             [&](const auto& text) { return violation.contains(text); }))
       return make_failure(stmt, {"no invariant violation", renumber_ids(violation, cluster_.ids().size())});
   return std::nullopt;
 }

@@ -100,9 +100,7 @@ cluster_setup make_cluster_setup(const setup& config, client_names& clients, tra
   options.members = members_of(config);
   for (const auto& log : config.logs)
     options.stored.push_back(builder.stored_state(log));
-  const auto& longest =
-      *std::max_element(config.logs.begin(), config.logs.end(),
-                        [](const auto& a, const auto& b) { return a.committed() < b.committed(); });
+  const auto& longest = *std::ranges::max_element(config.logs, {}, &initial_log::committed);
   options.committed = builder.entries(longest, 1, longest.committed());
   return options;
 }

@@ -8,17 +8,15 @@ namespace troupe::testkit::drills {
 
 namespace {
 
-template <std::size_t... I>
-std::vector<std::string_view> type_names(std::index_sequence<I...>) {
-  return {std::variant_alternative_t<I, peer_message>::type_name...};
+template <class... Message>
+std::vector<std::string_view> type_names(const std::variant<Message...>&) {
+  return {Message::type_name...};
 }
 
-template <std::size_t... I>
-std::vector<peer_message> default_messages(std::index_sequence<I...>) {
-  return {peer_message(std::in_place_index<I>)...};
+template <class... Message>
+bool has_field(const std::variant<Message...>&, std::string_view name) {
+  return (field_of(Message{}, name) || ...);
 }
-
-constexpr std::make_index_sequence<std::variant_size_v<peer_message>> type_indexes;
 
 template <class Meaning>
 std::uint64_t as_number(strong_uint<Meaning> value) {
@@ -33,14 +31,13 @@ std::uint64_t as_number(const std::vector<T>& list) {
   return list.size();
 }
 
-bool matches_id(const std::vector<replica_id>& list, replica_id id) {
-  return list.empty() || std::find(list.begin(), list.end(), id) != list.end();
-}
+/// An empty list allows everything.
+bool allows(const auto& list, auto item) { return list.empty() || std::ranges::contains(list, item); }
 
 } // namespace
 
 const std::vector<std::string_view>& message_types() {
-  static const auto names = type_names(type_indexes);
+  static const auto names = type_names(peer_message{});
   return names;
 }
 
@@ -57,11 +54,7 @@ std::optional<std::uint64_t> field_of(const peer_message& message, std::string_v
   return found;
 }
 
-bool is_field(std::string_view name) {
-  static const auto examples = default_messages(type_indexes);
-  return std::any_of(examples.begin(), examples.end(),
-                     [name](const peer_message& message) { return field_of(message, name).has_value(); });
-}
+bool is_field(std::string_view name) { return has_field(peer_message{}, name); }
 
 std::string describe(const peer_message& message) {
   std::string text(message_types()[message.index()]);
@@ -76,14 +69,10 @@ std::string describe(const peer_message& message) {
 }
 
 bool message_filter::matches(replica_id sender, replica_id receiver, const peer_message& message) const {
-  return (types.empty() || std::find(types.begin(), types.end(), message.index()) != types.end()) &&
-         matches_id(from, sender) && matches_id(to, receiver) &&
-         std::all_of(
-             conditions.begin(), conditions.end(),
-             [&message](const condition& cond) { return field_of(message, cond.field) == cond.value; }) &&
-         std::none_of(exclusions.begin(), exclusions.end(), [&](const message_filter& filter) {
-           return filter.matches(sender, receiver, message);
-         });
+  const auto holds = [&](const condition& cond) { return field_of(message, cond.field) == cond.value; };
+  const auto excludes = [&](const message_filter& other) { return other.matches(sender, receiver, message); };
+  return allows(types, message.index()) && allows(from, sender) && allows(to, receiver) &&
+         std::ranges::all_of(conditions, holds) && std::ranges::none_of(exclusions, excludes);
 }
 
 } // namespace troupe::testkit::drills

@@ -155,7 +155,7 @@ void runner::narrate_reply(replica_id from, const tracked_request& request, cons
           : "the entry is committed, and it has applied it (section 5.3)";
   narrate(
       {.text = fmt::format("{} {} {}: {}", number_of(from), is_repeat ? "repeats the answer to" : "answers",
-                           describe_request(request), describe_reply(reply)),
+                           describe_command(request.command), describe_reply(reply)),
        .reason = reason});
 }
 

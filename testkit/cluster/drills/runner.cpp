@@ -152,6 +152,15 @@ void runner::require_running(replica_id id) const {
 
 // ---- elections
 
+void runner::jump_clock(replica_id id, duration amount, std::string reason) {
+  narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
+                               amount / std::chrono::milliseconds(1)),
+           .reason = std::move(reason),
+           .is_detail = true,
+           .is_routine = true});
+  cluster_.advance_clock(id, amount);
+}
+
 /// Advances the replica's clock to its election timeout. A candidate's next deadline may be only a
 /// retransmission, so its clock advances by a full timeout.
 void runner::fire_election_timeout(replica_id id) {
@@ -163,12 +172,7 @@ void runner::fire_election_timeout(replica_id id) {
   auto jump = std::max(core.next_deadline() - local_now, duration::zero());
   if (core.role() != raft::role_kind::follower)
     jump = std::max(jump, core.settings().election_timeout_max);
-  narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
-                               jump / std::chrono::milliseconds(1)),
-           .reason = "that ends its election timeout (section 5.2)",
-           .is_detail = true,
-           .is_routine = true});
-  cluster_.advance_clock(id, jump);
+  jump_clock(id, jump, "that ends its election timeout (section 5.2)");
   run_until_idle();
 }
 
@@ -179,14 +183,9 @@ void runner::expire_stickiness(replica_id id) {
   const auto& core = cluster_.core(id);
   const auto sticky_until = core.last_leader_contact() + core.settings().election_timeout_min;
   const auto local_now = sim_.at(id).clock.to_local(cluster_.now());
-  if (sticky_until > local_now) {
-    narrate({.text = fmt::format("The clock of {} jumps {} ms ahead", number_of(id),
-                                 (sticky_until - local_now) / std::chrono::milliseconds(1)),
-             .reason = "after that long without a leader, it is free to vote (thesis 4.2.3)",
-             .is_detail = true,
-             .is_routine = true});
-    cluster_.advance_clock(id, sticky_until - local_now);
-  }
+  if (sticky_until > local_now)
+    jump_clock(id, sticky_until - local_now,
+               "after that long without a leader, it is free to vote (thesis 4.2.3)");
   run_until_idle();
 }
 
@@ -196,9 +195,8 @@ void runner::execute(const fire_timeout& step) {
 }
 
 void runner::execute(const campaign& step) {
-  for (auto id : cluster_.ids())
-    if (id != step.replica)
-      expire_stickiness(id);
+  for (auto id : all_but(cluster_.ids(), step.replica))
+    expire_stickiness(id);
   fire_election_timeout(step.replica);
 }
 
@@ -389,9 +387,9 @@ void runner::execute(const await_request& step) {
     });
   });
   if (!request.replied_at)
-    narrate(
-        {.text = fmt::format("{}: no reply within {} s", describe_request(request), reply_timeout.count()),
-         .reason = "a request needs a leader that reaches a majority (section 2)"});
+    narrate({.text = fmt::format("{}: no reply within {} s", describe_command(request.command),
+                                 reply_timeout.count()),
+             .reason = "a request needs a leader that reaches a majority (section 2)"});
 }
 
 void runner::execute(const retry_request& step) {

@@ -18,7 +18,9 @@ std::string renumber_ids(const std::string& text, std::size_t replicas);
 /// A replica's number, or `client`.
 std::string format_id(replica_id id);
 
-/// Such as `put x=1`, or `no-op`.
+/// Such as `put x=1`.
+std::string describe_command(const command& cmd);
+/// The same for an entry, which may also be `no-op`.
 std::string describe_entry(const raft::entry& entry);
 
 class runner {
@@ -101,7 +103,6 @@ class runner {
   void require_running(replica_id id) const;
   std::string value_of(property prop, replica_id id) const;
   std::optional<failure> find_violation(const statement& after);
-  bool expects_violation_after(const statement& stmt) const;
   std::optional<failure> find_unexpected(const std::vector<std::string>& violations, const statement& stmt);
 
   // narration.cpp
@@ -122,7 +123,6 @@ class runner {
   void run_with_deliveries(const std::function<void()>& work);
   void schedule_arrival(std::uint64_t number);
   void change_links(const cut& links, void (network_links::*change)(replica_id, replica_id));
-  std::string describe_request(const tracked_request& request) const;
   std::set<std::string> written_keys() const;
   void write_replica(json::json_writer& out, replica_id id);
   void write_message(json::json_writer& out, const held_message& message);
@@ -133,9 +133,9 @@ class runner {
   void write_requests(json::json_writer& out);
   void fire_election_timeout(replica_id id);
   void expire_stickiness(replica_id id);
+  void jump_clock(replica_id id, duration amount, std::string reason);
   void on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status);
-  std::string describe_ok(const json::envelope& reply) const;
-  void on_reply(replica_id from, replica_id to, const json::envelope& reply);
+  void on_reply(replica_id from, const json::envelope& reply);
   std::optional<peer_message> try_decode(replica_id to, std::string_view bytes);
   peer_message decode(replica_id to, std::string_view bytes);
   bool is_reachable(const held_message& message);
@@ -147,7 +147,6 @@ class runner {
   const held_message& peek(std::uint64_t number);
   std::string describe_in_flight();
   void deliver_message(const held_message& message);
-  void deliver_in_flight(const message_filter& filter, bool backwards);
   void deliver_until_quiescent(const message_filter& filter, bool backwards);
 
   const parsed_drill& drill_;

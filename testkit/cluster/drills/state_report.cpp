@@ -14,12 +14,6 @@ namespace {
 /// Of the entries of a log, the keys, the messages and the requests, a report has at most this many.
 constexpr std::size_t max_listed = 100;
 
-std::string describe_command(const command& cmd) {
-  if (cmd[0] == "SET")
-    return fmt::format("put {}={}", printable(cmd[1]), printable(cmd[2]));
-  return cmd[0] == "GET" ? "get " + printable(cmd[1]) : printable(to_string(cmd));
-}
-
 /// Says in two words how the members differ, which is all that fits into a log's cell.
 std::string describe_change(const raft::configuration& before, const raft::configuration& after) {
   for (const auto id : after.voters)
@@ -131,6 +125,12 @@ std::string reply_operand(const std::string& reply) {
 
 } // namespace
 
+std::string describe_command(const command& cmd) {
+  if (cmd[0] == "SET")
+    return fmt::format("put {}={}", printable(cmd[1]), printable(cmd[2]));
+  return cmd[0] == "GET" ? "get " + printable(cmd[1]) : printable(to_string(cmd));
+}
+
 std::string describe_entry(const raft::entry& entry) {
   if (const auto request = decode_request(entry))
     return describe_command(request->command);
@@ -139,10 +139,6 @@ std::string describe_entry(const raft::entry& entry) {
     return "no-op";
   return "voters " + format_ids(members->voters) +
          (members->learners.empty() ? "" : " and learners " + format_ids(members->learners));
-}
-
-std::string runner::describe_request(const tracked_request& request) const {
-  return describe_command(request.command);
 }
 
 std::set<std::string> runner::written_keys() const {
@@ -298,7 +294,7 @@ void runner::write_requests(json::json_writer& out) {
   out.member("requests", latest, [&](const tracked_request& request) {
     const auto& replies = replies_[request.mid];
     out.member("client", clients_.name_of(request.client));
-    out.member("text", describe_request(request));
+    out.member("text", describe_command(request.command));
     out.member("at", request.last_target == no_replica ? 0 : number_of(request.last_target));
     out.member("reply", replies.empty() ? "" : printable(replies.back()));
     out.member("replier", replies.empty() ? 0 : number_of(repliers_[request.mid]));
