@@ -115,8 +115,7 @@ task run_cache(conversation self) {
           fmt::format("a cached value is invalidated: a client of {} kept '{}', although it is now '{}'",
                       to_string(self.node), *cached, value));
     if (cached && *cached != value) { // if the invalidation is lost, this request never completes
-      for (const auto waiting = await_invalidation(cluster, reader, target, key); !waiting.is_done();)
-        co_await delay(cluster, 50ms);
+      co_await delay(cluster, 50ms).until(await_invalidation(cluster, reader, target, key));
       co_return;
     }
     cached = value;

@@ -61,8 +61,7 @@ task leave_while_blocked(conversation self) {
   cluster.sockets().send(leaver, wire::encode(select_reserved_database) + wire::encode(pop));
   co_await delay(cluster, std::chrono::milliseconds(self.rng.below(1'000)));
   cluster.sockets().disconnect_unnoticed(leaver, std::chrono::milliseconds(self.rng.below(500)));
-  while (!cluster.sockets().has_peer_closed(leaver))
-    co_await delay(cluster, 10ms);
+  co_await delay(cluster, 10ms).until([&] { return cluster.sockets().has_peer_closed(leaver); });
   redis_client client(cluster, cluster.ids()[self.rng.below(cluster.ids().size())], select_reserved_database);
   const auto pushed = co_await client.replies_to({"RPUSH", key, "job"});
   co_await delay(cluster, 1s);

@@ -30,7 +30,7 @@ void redis_client::flush() {
 
 redis_client::awaiter redis_client::replies() {
   flush();
-  return awaiter(*this);
+  return {*this};
 }
 
 bool redis_client::read() {
@@ -47,17 +47,17 @@ bool redis_client::read() {
 }
 
 void redis_client::awaiter::await_suspend(std::coroutine_handle<> waiter) const {
-  client_.sockets_.on_readable(client_.id_, [&client = client_, waiter] {
-    if (!client.read())
+  client.sockets_.on_readable(client.id_, [&reader = client, waiter] {
+    if (!reader.read())
       return;
-    client.sockets_.on_readable(client.id_, nullptr);
+    reader.sockets_.on_readable(reader.id_, nullptr);
     waiter.resume();
   });
 }
 
 std::vector<std::string> redis_client::awaiter::await_resume() const {
-  client_.replies_.resize(std::exchange(client_.expected_, 0));
-  return std::exchange(client_.replies_, {});
+  client.replies_.resize(std::exchange(client.expected_, 0));
+  return std::exchange(client.replies_, {});
 }
 
 } // namespace troupe::testkit

@@ -10,6 +10,7 @@
 #include "server/sim/wire.hpp"
 
 #include <coroutine>
+#include <list>
 #include <utility>
 
 namespace troupe::testkit {
@@ -25,49 +26,58 @@ class task {
     [[noreturn]] void unhandled_exception() { throw; }
   };
 
-  task(task&& other) noexcept : handle_(std::exchange(other.handle_, nullptr)) {}
-  task& operator=(task&& other) noexcept {
-    std::swap(handle_, other.handle_);
-    return *this;
-  }
-  ~task() {
-    if (handle_)
-      handle_.destroy();
-  }
-  bool is_done() const { return handle_.done(); }
+  bool is_done() const { return std::coroutine_handle<>::from_address(frame_.get()).done(); }
 
  private:
-  explicit task(std::coroutine_handle<> handle) : handle_(handle) {}
-  std::coroutine_handle<> handle_;
+  static void destroy(void* frame) { std::coroutine_handle<>::from_address(frame).destroy(); }
+  explicit task(std::coroutine_handle<> handle) : frame_(handle.address(), destroy) {}
+
+  std::unique_ptr<void, void (*)(void*)> frame_;
 };
 
 /// `co_await delay(cluster, 10ms)` resumes after that much virtual time.
 class delay {
  public:
   delay(const cluster_controls& cluster, duration length) : sim_(cluster.internals()), length_(length) {}
-  bool await_ready() const { return false; }
+
+  /// Instead waits this long as often as it takes for the condition to hold, which may be not at all.
+  delay until(std::function<bool()> condition) const {
+    auto repeated = *this;
+    repeated.condition_ = std::move(condition);
+    return repeated;
+  }
+  /// The same until the task is done.
+  delay until(const task& other) const { return until(std::bind_front(&task::is_done, &other)); }
+
+  bool await_ready() const { return condition_ && condition_(); }
   void await_suspend(std::coroutine_handle<> waiter) const {
-    sim_.schedule_at(sim_.now() + length_, [waiter] { waiter.resume(); });
+    sim_.schedule_at(sim_.now() + length_, [this, waiter] {
+      !condition_ || condition_() ? waiter.resume() : await_suspend(waiter);
+    });
   }
   void await_resume() const {}
 
  private:
   simulation& sim_;
   duration length_;
+  std::function<bool()> condition_;
 };
+
+/// Forgets the tasks that are done, and returns how many remain.
+inline std::size_t count_pending(std::list<task>& tasks) {
+  tasks.remove_if(std::mem_fn(&task::is_done));
+  return tasks.size();
+}
 
 /// One connection. It reads only while it is awaited.
 class redis_client {
  public:
-  class awaiter {
-   public:
-    explicit awaiter(redis_client& client) : client_(client) {}
-    bool await_ready() const { return client_.read(); }
+  struct awaiter {
+    redis_client& client;
+
+    bool await_ready() const { return client.read(); }
     void await_suspend(std::coroutine_handle<> waiter) const;
     std::vector<std::string> await_resume() const;
-
-   private:
-    redis_client& client_;
   };
 
   redis_client(server_cluster& cluster, replica_id node)

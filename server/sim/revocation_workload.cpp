@@ -143,8 +143,7 @@ task run_revocation(conversation self) {
       const random_source rng(self.rng.below(UINT64_MAX), stream);
       attacks.push_back(attack_node({self.context, self.request, node, rng}, name));
     }
-  while (!std::ranges::all_of(attacks, &task::is_done))
-    co_await delay(cluster, std::chrono::milliseconds(100));
+  co_await delay(cluster, 100ms).until([&] { return std::ranges::all_of(attacks, &task::is_done); });
 }
 
 void check_revocations(workload_context& context,

@@ -113,8 +113,7 @@ task run_slow_script(conversation self) {
   if (reply.starts_with("-ERR Script killed") && --context.unused_kills < 0)
     context.cluster.add_violation(
         fmt::format("only SCRIPT KILL kills a script: r{} had none", self.request.number));
-  while (!disturber.is_done())
-    co_await delay(context.cluster, 20ms);
+  co_await delay(context.cluster, 20ms).until(disturber);
 
   redis_client reader(context.cluster, context.cluster.pick_node(self.rng), select_reserved_database);
   const auto read = co_await reader.replies_to({"GET", key});

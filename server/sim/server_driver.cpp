@@ -23,11 +23,6 @@ std::string abbreviate(const command& request) {
                                   : fmt::format("{}... ({} bytes)", text.substr(0, shown_bytes), text.size());
 }
 
-std::size_t count_pending(std::list<task>& tasks) {
-  tasks.remove_if(std::mem_fn(&task::is_done));
-  return tasks.size();
-}
-
 class server_driver final : public cluster_driver {
  public:
   server_driver(const server_schedule& plan, trace::recorder* recorder, note_logger log)
@@ -107,28 +102,22 @@ class server_driver final : public cluster_driver {
   /// The checks run one at a time, because each needs a cluster without other clients.
   task run_final_checks() {
     constexpr duration poll_interval = 20ms, settling_time = 300ms;
-    while (cluster_.peers().has_been_silent(cluster_.now() - 1s)) // only the nodes can end this fault
-      co_await delay(cluster_, poll_interval);
-    for (const auto quiet = await_end_of_scripts(context_); !quiet.is_done();)
-      co_await delay(cluster_, poll_interval);
+    const delay poll(cluster_, poll_interval);
+    // Only the nodes can end this fault.
+    co_await poll.until([&] { return !cluster_.peers().has_been_silent(cluster_.now() - 1s); });
+    co_await poll.until(await_end_of_scripts(context_));
     while (!have_all_applied() || cluster_.streams().last_arrival() > cluster_.now() + poll_interval)
-      co_await delay(cluster_, poll_interval);
+      co_await poll;
     const log_index committed{cluster_.internals().committed().size()};
     const auto settled_at = cluster_.now() + settling_time;
-    const std::function<task()> checks[] = {[this] {
-                                              return probe_service(context_, {}, {seed_, driver_rng_stream});
-                                            },
-                                            [this] { return check_counters(context_); },
-                                            [this] { return check_jobs(context_, has_faults_); },
-                                            [this] { return check_subscriber_counts(context_); },
-                                            [this] { return check_active_expiry(context_); }};
-    for (const auto& start : checks)
-      for (const auto check = start(); !check.is_done();)
-        co_await delay(cluster_, poll_interval);
+    co_await poll.until(probe_service(context_, {}, {seed_, driver_rng_stream}));
+    co_await poll.until(check_counters(context_));
+    co_await poll.until(check_jobs(context_, has_faults_));
+    co_await poll.until(check_subscriber_counts(context_));
+    co_await poll.until(check_active_expiry(context_));
     co_await delay(cluster_, settled_at - cluster_.now());
     context_.delivered_index = committed;
-    for (const auto check = check_wake_ups(context_); !check.is_done();)
-      co_await delay(cluster_, poll_interval);
+    co_await poll.until(check_wake_ups(context_));
   }
 
   /// The default window would need a job of megabytes, and a tiny one holds a single write.

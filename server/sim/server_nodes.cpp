@@ -12,8 +12,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr duration repair_poll_interval = 100ms;
-
 struct directory_copy {
   replica_id node, member;
   cluster::stored_position position; ///< the copy has no later term or entry
@@ -100,21 +98,18 @@ task server_nodes::form_cluster() {
     log_("the lone node restarts with --initial-cluster");
     cluster_.grow();
   }
-  while (!cluster_.has_full_membership())
-    co_await delay(cluster_, repair_poll_interval);
+  co_await poll_.until([this] { return cluster_.has_full_membership(); });
 }
 
 task server_nodes::await_membership() {
-  while (!cluster_.has_full_membership())
-    co_await delay(cluster_, repair_poll_interval);
+  co_await poll_.until([this] { return cluster_.has_full_membership(); });
 }
 
 void server_nodes::lose_disk(replica_id node) {
   cluster_.crash(node);
   cluster_.wipe(node);
-  if (!cluster_.is_founding())
-    cluster_.set_version(node,
-                         cluster_.settings().upgraded_version); // the cluster may not accept an older one
+  if (!cluster_.is_founding()) // the cluster may not accept an older version
+    cluster_.set_version(node, cluster_.settings().upgraded_version);
   cluster_.start(node);
 }
 
@@ -142,16 +137,14 @@ task server_nodes::replace(replica_id node) {
     redis_client admin(cluster_, cluster_.pick_node(rng_));
     const auto replies = co_await admin.replies_to({"TROUPE", "REMOVE", cluster_.name_of(node)});
     is_removed = replies[0] == "+OK\r\n" || replies[0].starts_with("-ERR no such member");
-    co_await delay(cluster_, repair_poll_interval);
+    co_await poll_;
   }
-  while (!cluster_.was_removed(node))
-    co_await delay(cluster_, repair_poll_interval);
+  co_await poll_.until([&] { return cluster_.was_removed(node); });
   log_(fmt::format("{} was removed, and joins under a new name", to_string(node)));
   cluster_.set_name(node,
                     fmt::format("{}after-{}", cluster_.place().prefix(), cluster_.member_of(node).value));
   lose_disk(node);
-  while (!cluster_.has_full_membership())
-    co_await delay(cluster_, repair_poll_interval);
+  co_await poll_.until([this] { return cluster_.has_full_membership(); });
 }
 
 /// A removed node of an older version stops once the version rises, even if its vote is still needed. Other
@@ -175,8 +168,7 @@ task server_nodes::replace_several() {
   for (const auto node : cluster_.ids())
     if (node != kept && rng_.bernoulli(0.8))
       replacements.push_back(replace(node));
-  while (!std::ranges::all_of(replacements, &task::is_done) || !cluster_.has_full_membership())
-    co_await delay(cluster_, repair_poll_interval);
+  co_await poll_.until([&] { return count_pending(replacements) == 0 && cluster_.has_full_membership(); });
 }
 
 /// Whether earlier faults can no longer depose the leader.
@@ -200,8 +192,7 @@ task server_nodes::roll_back(const injected_fault& spec) {
                         {cluster_.core(node).term(), cluster_.core(node).log().last_index()},
                         cluster_.copy_disk(node)});
   co_await delay(cluster_, spec.length);
-  while (!is_quiet())
-    co_await delay(cluster_, repair_poll_interval);
+  co_await poll_.until([this] { return is_quiet(); });
   const auto leader = *cluster_.leader();
   const bool needs_witnesses = spec.number % 2 == 0;
   const auto copy = std::ranges::find_if(copies, [&](const directory_copy& any) {
@@ -224,7 +215,7 @@ task server_nodes::roll_back(const injected_fault& spec) {
   cluster_.start(node);
   // A snapshot from the leader can also repair the node before the loss is noticed.
   while (!cluster_.has_full_membership() || cluster_.core(node).stored_index() < lost_index)
-    co_await delay(cluster_, repair_poll_interval);
+    co_await poll_;
   needs_quiet_ = false;
 }
 
@@ -233,8 +224,7 @@ task server_nodes::roll_back(const injected_fault& spec) {
 task server_nodes::unmount_majority(const injected_fault& spec) {
   if (!has_peers())
     co_return spec.note("is skipped");
-  while (!is_quiet() || !cluster_.has_full_membership())
-    co_await delay(cluster_, repair_poll_interval);
+  co_await poll_.until([this] { return is_quiet() && cluster_.has_full_membership(); });
   auto nodes = cluster_.ids();
   // A lone node has no list, and is its own majority.
   const auto listed = std::max<std::size_t>(listed_node_count(cluster_.settings(), nodes.size()), 1);
@@ -256,7 +246,7 @@ task server_nodes::unmount_majority(const injected_fault& spec) {
   const auto committed = cluster_.internals().committed().size();
   while (cluster_.internals().committed().size() == committed || !cluster_.has_converged() ||
          !cluster_.has_full_membership())
-    co_await delay(cluster_, repair_poll_interval);
+    co_await poll_;
   needs_quiet_ = false;
 }
 

@@ -6,7 +6,6 @@
 // a repair is skipped. Only unmounted volumes affect a majority, and they come back.
 
 #include "server/sim/redis_client.hpp"
-#include "testkit/cluster/api/members.hpp"
 #include "testkit/cluster/chaos/fault_injector.hpp"
 
 namespace troupe::testkit::chaos {
@@ -57,7 +56,8 @@ class server_nodes final : public node_driver {
   server_cluster& cluster_;
   random_source rng_;
   note_logger log_;
-  instant quiet_since_; ///< `never` while a fault is active
+  delay poll_{cluster_, std::chrono::milliseconds(100)}; ///< between two looks at a repair
+  instant quiet_since_;                                  ///< `never` while a fault is active
   bool needs_quiet_ = false;
   bool has_lost_disk_ = false; ///< while founding
   task repair_;                ///< the latest; at first, the nodes that have to join

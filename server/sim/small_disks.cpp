@@ -165,11 +165,7 @@ class small_disk_run {
 
   bool await_clients() {
     heal();
-    const auto are_done = [this] {
-      clients_.remove_if(std::mem_fn(&task::is_done));
-      return clients_.empty();
-    };
-    return cluster_.run_until(are_done, cluster_.now() + 120s);
+    return cluster_.run_until([this] { return count_pending(clients_) == 0; }, cluster_.now() + 120s);
   }
 
   /// A refusal may also mean that a snapshot is in progress, so it must last.

@@ -160,8 +160,7 @@ task run_stale_reads(conversation self) {
     co_await delay(cluster, pause);
   }
   is_done = true; // NOLINT(clang-analyzer-deadcode.DeadStores): the writer reads it
-  while (!writer.is_done())
-    co_await delay(cluster, 100ms);
+  co_await delay(cluster, 100ms).until(writer);
 }
 
 } // namespace troupe::testkit::chaos

@@ -14,15 +14,12 @@ class cluster_client {
   static constexpr std::string_view connection_refused = "-CLUSTERDOWN connection refused\r\n";
   static constexpr std::size_t max_redirects = 16;
 
-  class awaiter {
-   public:
-    explicit awaiter(cluster_client& client) : client_(client) {}
-    bool await_ready() const { return false; }
-    void await_suspend(std::coroutine_handle<> waiter) const { client_.call_ = client_.call(waiter); }
-    std::string await_resume() const { return std::move(client_.reply_); }
+  struct awaiter {
+    cluster_client& client;
 
-   private:
-    cluster_client& client_;
+    bool await_ready() const { return false; }
+    void await_suspend(std::coroutine_handle<> waiter) const { client.call_ = client.call(waiter); }
+    std::string await_resume() const { return std::move(client.reply_); }
   };
 
   cluster_client(sharded_cluster& shards, shard_machine first) : shards_(shards) { connect(first); }
@@ -33,7 +30,7 @@ class cluster_client {
   void send(command request) { batch_.push_back(std::move(request)); }
   /// Sends the buffered commands, again after each MOVED, and waits for the reply to the last. That is empty
   /// if the connection is lost, and MOVED after `max_redirects`.
-  awaiter reply() { return awaiter(*this); }
+  awaiter reply() { return {*this}; }
   /// The same after one more command.
   awaiter reply_to(command last) { return send(std::move(last)), reply(); }
 

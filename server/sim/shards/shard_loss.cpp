@@ -156,8 +156,7 @@ task lose_shard_during_move(shard_context& context, cluster::hash_slot slot, ran
     for (const auto deadline = shards.now() + 5s;
          committed.state(source).outgoing && shards.now() < deadline;)
       co_await shards.sleep(50ms);
-    for (const auto client = use_slot(); !client.is_done();) // its writes make the copy outdated
-      co_await shards.sleep(10ms);
+    co_await shards.sleep(10ms).until(use_slot()); // its writes make the copy outdated
   }
   context.log(fmt::format("shard {} is lost while slot {} moves from {} to {}", lost, slot, source, target));
   shards.lose_shard(lost);

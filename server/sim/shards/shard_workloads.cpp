@@ -386,16 +386,14 @@ task run_leave(shard_conversation self) {
     if (shards.handovers().holder(cluster::slot_of(tag)) != last)
       continue;
     const shard_conversation mover{context, self.name, tag, {self.rng.below(UINT64_MAX), 0}};
-    for (const auto moving = move_between(mover, last, self.rng.below(last)); !moving.is_done();)
-      co_await shards.sleep(subtask_poll_interval);
+    co_await shards.sleep(subtask_poll_interval).until(move_between(mover, last, self.rng.below(last)));
   }
   const auto asked = shards.pick_node(self.rng.below(last), self.rng);
   redis_client client(shards.shard(asked.shard), asked.node);
   const auto replies = co_await client.replies_to({"CLUSTER", "FORGET", shards.handovers().state(last).name});
   context.log(fmt::format("{}: forgetting shard {}: {}", self.name, last, to_string(command{replies[0]})));
   co_await shards.sleep(uniform(self.rng, 0ms, 1s));
-  for (const auto joining = join_shards(shards, last, self.rng); !joining.is_done();)
-    co_await shards.sleep(subtask_poll_interval);
+  co_await shards.sleep(subtask_poll_interval).until(join_shards(shards, last, self.rng));
   context.is_resizing = false;
 }
 
@@ -427,8 +425,7 @@ task check_healthy_shards(shard_context& context, random_source rng) {
     const auto source = shards.handovers().holder(self.slot()).value_or(0);
     const auto live = shards.live_shards();
     const auto target = source < live.back() ? *std::ranges::upper_bound(live, source) : live.front();
-    for (const auto moving = move_between(self, source, target); !moving.is_done();)
-      co_await shards.sleep(subtask_poll_interval);
+    co_await shards.sleep(subtask_poll_interval).until(move_between(self, source, target));
     if (shards.handovers().completed_moves() > moves)
       break;
     if (attempt == max_attempts)

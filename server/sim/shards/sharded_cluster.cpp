@@ -172,9 +172,9 @@ std::vector<std::string> sharded_cluster::verify() {
 task form_shards(sharded_cluster& shards, std::size_t owners) {
   random_source rng(shards.size(), forming_rng_stream);
   const auto& committed = shards.handovers();
+  const auto poll = shards.sleep(operator_poll_interval);
   for (std::size_t index = 0; index < shards.size(); ++index)
-    while (committed.state(index).name.empty())
-      co_await shards.sleep(operator_poll_interval);
+    co_await poll.until([&] { return !committed.state(index).name.empty(); });
   for (std::size_t index = 0; index < owners; ++index)
     while (committed.state(index).table.slots_of(committed.state(index).name).empty()) {
       redis_client client(shards.shard(index), shards.pick_node(index, rng).node);
@@ -185,11 +185,9 @@ task form_shards(sharded_cluster& shards, std::size_t owners) {
         co_await shards.sleep(operator_retry_interval);
     }
   for (std::size_t index = 1; index < shards.size(); ++index)
-    for (const auto joining = join_shards(shards, index, {rng.below(UINT64_MAX), 0}); !joining.is_done();)
-      co_await shards.sleep(operator_poll_interval);
+    co_await poll.until(join_shards(shards, index, {rng.below(UINT64_MAX), 0}));
   for (std::size_t index = 0; index < shards.size(); ++index)
-    while (!committed.state(index).is_serving)
-      co_await shards.sleep(operator_poll_interval);
+    co_await poll.until([&] { return committed.state(index).is_serving; });
 }
 
 task join_shards(sharded_cluster& shards, std::size_t joining, random_source rng) {

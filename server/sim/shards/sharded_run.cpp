@@ -158,8 +158,8 @@ class sharded_run {
 
   bool await_tasks(std::string_view invariant) {
     return await(invariant, [this] {
-      tasks_.remove_if(std::mem_fn(&task::is_done));
-      return tasks_.empty() ? std::string() : fmt::format("{} clients are waiting", tasks_.size());
+      return count_pending(tasks_) == 0 ? std::string()
+                                        : fmt::format("{} clients are waiting", tasks_.size());
     });
   }
 
@@ -185,8 +185,7 @@ class sharded_run {
   bool await_rest() {
     return await("every move ends, and the shards agree", [this] {
       const auto last = shards_.size() - 1;
-      tasks_.remove_if(std::mem_fn(&task::is_done));
-      if (tasks_.empty() && !plan_.lost_shard && shards_.handovers().state(last).has_left)
+      if (count_pending(tasks_) == 0 && !plan_.lost_shard && shards_.handovers().state(last).has_left)
         tasks_.push_back(join_shards(shards_, last, {plan_.seed, shard_operator_rng_stream}));
       return shards_.unrest();
     });
