@@ -14,7 +14,6 @@ troupe_library(troupe_server_sim INSTALL PRECOMPILE caf
     messaging_workloads.cpp
     random_requests.cpp
     redis_client.cpp
-    wire.cpp
     revocation_workload.cpp
     script_workloads.cpp
     send_queue.cpp

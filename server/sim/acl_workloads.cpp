@@ -19,23 +19,12 @@ bool is_inconclusive(std::string_view reply) {
 }
 
 /// Reads or writes the key in one of the ways that are checked in different places.
-void send_access(redis_client& client, const std::string& key, random_source& rng) {
-  switch (rng.below(store::find_command("EVAL") ? 6 : 4)) {
-  case 0:
-    client.send({"GET", key});
-    break;
-  case 1:
-    client.send({"DEL", key});
-    break;
-  case 2:
-    client.send({"BLPOP", key, "0.01"});
-    break;
-  case 3:
-    client.send_transaction({command{"DEL", key}});
-    break;
-  default:
-    client.send({rng.bernoulli(0.5) ? "EVAL" : "EVAL_RO", "return redis.call('get', ARGV[1])", "0", key});
-  }
+std::vector<command> random_access(const std::string& key, random_source& rng) {
+  const std::vector<std::vector<command>> plain{
+      {{"GET", key}}, {{"DEL", key}}, {{"BLPOP", key, "0.01"}}, {{"MULTI"}, {"DEL", key}, {"EXEC"}}};
+  if (const auto way = rng.below(plain.size() + (store::find_command("EVAL") ? 2 : 0)); way < plain.size())
+    return plain[way];
+  return {{rng.bernoulli(0.5) ? "EVAL" : "EVAL_RO", "return redis.call('get', ARGV[1])", "0", key}};
 }
 
 bool is_denial(std::string_view reply) {
@@ -43,8 +32,7 @@ bool is_denial(std::string_view reply) {
 }
 
 void violate(conversation& self, std::string_view guarantee, std::string_view reply) {
-  self.context.cluster.add_violation(
-      fmt::format("{}: r{} got {}", guarantee, self.request.number, to_string(command{reply})));
+  self.context.fail("{}: r{} got {}", guarantee, self.request.number, to_string(command{reply}));
 }
 
 } // namespace
@@ -68,7 +56,7 @@ task run_permissions(conversation self) {
     admin.send({"ACL", "SETUSER", name, is_granted ? "~" + name : "resetkeys"});
     if (const auto changed = co_await admin.replies(); changed[0] != "+OK\r\n")
       co_return;
-    send_access(client, name, self.rng);
+    client.send_all(random_access(name, self.rng));
     const auto replies = co_await client.replies();
     if (std::ranges::none_of(replies, is_inconclusive) &&
         std::ranges::any_of(replies, is_denial) == is_granted)

@@ -72,13 +72,12 @@ class bulk_run {
       cluster_.set_apply_rate(node, static_cast<std::uint64_t>(least_rate * factor));
       if (node == faulty)
         continue;
-      add_client(node, wire::encode(command{"GET", "bulk:small"}), max_wait);
+      add_client(node, wire::encode({"GET", "bulk:small"}), max_wait);
       if (victim_ != bulk_victim::all)
-        add_client(node, wire::encode(command{"DEL", "bulk:small"}), max_wait);
+        add_client(node, wire::encode({"DEL", "bulk:small"}), max_wait);
     }
     if (victim_ == bulk_victim::leader) // a script needs the leader's state
-      add_client(origin,
-                 wire::encode(command{"EVAL", "return redis.call('DEL', KEYS[1])", "1", "bulk:small"}),
+      add_client(origin, wire::encode({"EVAL", "return redis.call('DEL', KEYS[1])", "1", "bulk:small"}),
                  max_wait);
     // Like the job, this client would wait for the snapshot of a node that is no slower than the others.
     if (obstacle_ != bulk_obstacle::snapshot && victim_ != bulk_victim::all)
@@ -110,14 +109,7 @@ class bulk_run {
       cluster_.execute({"SETRANGE", fmt::format("bulk:new:{}", key), "16000", "x"}, origin);
   }
 
-  /// A deletion is never refused. The keys are short, because a trace would truncate long ones.
-  static std::string deletion(std::size_t bytes) {
-    constexpr std::size_t key_bytes = 450;
-    const std::string key(std::min(key_bytes, bytes), 'x');
-    std::vector<std::string_view> words(1 + bytes / key.size(), key);
-    words.front() = "DEL";
-    return wire::encode(command(words));
-  }
+  static std::string deletion(std::size_t bytes) { return wire::large_deletion(bytes, 450); }
 
   void send_job(replica_id origin) {
     const auto job = sockets_.connect(origin);
@@ -125,8 +117,8 @@ class bulk_run {
     for (std::size_t n = 0; n < windows_per_job * writes_per_window; ++n, ++pending) {
       sockets_.send(job, deletion(window() / writes_per_window));
       if (obstacle_ == bulk_obstacle::snapshot && n < 4 * writes_per_window) {
-        sockets_.send(job, wire::encode(command{"SETRANGE", "bulk:new", "16000", "x"}) +
-                               wire::encode(command{"DEL", "bulk:new"}));
+        sockets_.send(job,
+                      wire::encode_all({{"SETRANGE", "bulk:new", "16000", "x"}, command{"DEL", "bulk:new"}}));
         pending += 2;
       }
     }

@@ -32,14 +32,6 @@ std::vector<command> random_cache_write(random_source& rng, std::string_view key
                                             {{"EVAL", set_script, "0", key, value}}});
 }
 
-/// Makes the client expect only the first message, because invalidations may precede the replies.
-void send_pipeline(redis_client& client, const std::vector<command>& commands) {
-  std::string bytes;
-  for (const auto& next : commands)
-    bytes += wire::encode(next);
-  client.send_bytes(bytes);
-}
-
 /// Whether a RESP3 message tells the client to stop using its cached value of the key.
 bool ends_caching(std::string_view message, std::string_view key) {
   return message.starts_with('>') && (message.find(key) != message.npos || message.ends_with("_\r\n") ||
@@ -87,15 +79,13 @@ task run_cache(conversation self) {
 
   std::optional<std::string> cached;
   for (int round = 0; round < 6; ++round) {
-    for (const auto& next :
-         random_cache_write(self.rng, key, fmt::format("{}.{}", self.request.number, round)))
-      writer.send(next);
+    writer.send_all(random_cache_write(self.rng, key, fmt::format("{}.{}", self.request.number, round)));
     writer.flush();
     const auto wait_time =
         self.rng.bernoulli(0.7) ? uniform(self.rng, 0ms, 10ms) : uniform(self.rng, 0ms, 300ms);
     co_await delay(cluster, wait_time);
     const auto commands = random_cache_read(self.rng, key);
-    send_pipeline(reader, commands);
+    reader.send_bytes(wire::encode_all(commands)); // it expects one message: invalidations may come first
     std::string reply;
     for (auto missing = commands.size();; reader.send_bytes({})) {
       reply = (co_await reader.replies()).back();
@@ -111,9 +101,9 @@ task run_cache(conversation self) {
     const std::string value(reply.ends_with("_\r\n") ? "" : wire::last_bulk(reply));
     // As in Redis, the reply of a script can precede the invalidation of a key that it found expired.
     if (cached && *cached != value && !is_redirected && !value.empty())
-      co_return cluster.add_violation(
-          fmt::format("a cached value is invalidated: a client of {} kept '{}', although it is now '{}'",
-                      to_string(self.node), *cached, value));
+      co_return self.context.fail(
+          "a cached value is invalidated: a client of {} kept '{}', although it is now '{}'",
+          to_string(self.node), *cached, value);
     if (cached && *cached != value) { // if the invalidation is lost, this request never completes
       co_await delay(cluster, 50ms).until(await_invalidation(cluster, reader, target, key));
       co_return;

@@ -9,7 +9,7 @@ namespace troupe::testkit::chaos {
 
 using namespace std::chrono_literals;
 
-clock_epoch workload_context::epoch() const {
+clock_epoch epoch_of(const server_cluster& cluster) {
   std::uint64_t starts = 0;
   for (const auto id : cluster.ids())
     starts += cluster.internals().at(id).incarnation();
@@ -22,8 +22,8 @@ task run_pipeline(conversation self) {
   client.send_all(self.request.workload.pipeline);
   const auto replies = co_await client.replies_to({"ECHO", "end"});
   if (!replies.back().empty() && replies.back() != wire::bulk("end") && !is_busy(replies.back()))
-    cluster.add_violation(fmt::format("every command gets one reply: the last reply of r{} is {}",
-                                      self.request.number, to_string(command{replies.back()})));
+    self.context.fail("every command gets one reply: the last reply of r{} is {}", self.request.number,
+                      to_string(command{replies.back()}));
 }
 
 task run_repeat(conversation self) {
@@ -62,12 +62,10 @@ task run_read_back(conversation self) {
 
 task run_local_commands(conversation self) {
   redis_client client(self.context.cluster, self.node);
-  std::string bytes;
-  for (const auto& next : self.request.workload.pipeline) {
+  const auto& pipeline = self.request.workload.pipeline;
+  for (const auto& next : pipeline)
     self.context.may_unblock |= next.size() > 1 && next[1] == "UNBLOCK";
-    bytes += wire::encode(next);
-  }
-  client.send_bytes(bytes + wire::encode({"RESET"}) + wire::encode({"ECHO", "end"}));
+  client.send_bytes(wire::encode_all(pipeline) + wire::encode({"RESET"}) + wire::encode({"ECHO", "end"}));
   for (;;) {
     const auto replies = co_await client.replies();
     if (replies.back().empty() || replies.back() == wire::bulk("end"))
@@ -78,9 +76,7 @@ task run_local_commands(conversation self) {
 
 task run_disconnect(conversation self) {
   redis_client client(self.context.cluster, self.node);
-  std::string bytes;
-  for (const auto& next : self.request.workload.pipeline)
-    bytes += wire::encode(next);
+  auto bytes = wire::encode_all(self.request.workload.pipeline);
   if (self.rng.bernoulli(0.5))
     bytes.resize(1 + self.rng.below(bytes.size()));
   client.send_bytes(bytes);
@@ -95,7 +91,7 @@ task run_oversized(conversation self) {
   client.send_bytes({});
   const auto replies = co_await client.replies();
   if (!replies[0].empty() && (!replies[0].starts_with("-ERR Protocol error") || !replies[1].empty()))
-    self.context.cluster.add_violation("an oversized command closes the connection");
+    self.context.fail("an oversized command closes the connection");
 }
 
 /// Sends a whole pipeline before it reads, as most libraries do. Its output is full long before that.
@@ -120,12 +116,12 @@ task run_slow_reader(conversation self) {
   // The last reply may exceed the limit.
   if (listed[0].find("id=") != std::string::npos &&
       (bytes < 0 || bytes > 2 * std::int64_t{resp::output_soft_limit}))
-    cluster.add_violation(fmt::format("client output buffers are bounded: a client has {} bytes", bytes));
+    self.context.fail("client output buffers are bounded: a client has {} bytes", bytes);
   if (!self.rng.bernoulli(0.2))
     co_return;
   const auto replies = co_await client.replies();
-  if (replies[echo].starts_with('$') && replies[echo] != fmt::format("${}\r\n{}\r\n", text.size(), text))
-    cluster.add_violation("input that is read ahead stays intact: ECHO returns another text");
+  if (replies[echo].starts_with('$') && replies[echo] != wire::bulk(text))
+    self.context.fail("input that is read ahead stays intact: ECHO returns another text");
 }
 
 } // namespace troupe::testkit::chaos

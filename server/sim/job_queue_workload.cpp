@@ -80,7 +80,7 @@ task check_jobs(workload_context& context, bool may_repeat) {
     co_return;
   for (const auto deadline = cluster.now() + 5s; is_anything_held(cluster); co_await delay(cluster, 50ms))
     if (cluster.now() > deadline)
-      co_return cluster.add_violation("every held pop is confirmed or returned: a healthy cluster keeps one");
+      co_return context.fail("every held pop is confirmed or returned: a healthy cluster keeps one");
   redis_client client(cluster, cluster.ids().back(), select_reserved_database);
   client.send({"LRANGE", job_list, "0", "-1"});
   const auto remaining = co_await client.replies_to({"ZRANGE", job_set, "0", "-1"});
@@ -89,10 +89,9 @@ task check_jobs(workload_context& context, bool may_repeat) {
     seen += output;
   for (const auto& job : context.jobs.acknowledged)
     if (const auto count = count_occurrences(seen, wire::bulk(job)); count == 0)
-      cluster.add_violation(fmt::format("a held element is delivered at least once: {} is lost", job));
+      context.fail("a held element is delivered at least once: {} is lost", job);
     else if (count > 1 && !may_repeat)
-      cluster.add_violation(
-          fmt::format("without a fault, an element is delivered once: {} was repeated", job));
+      context.fail("without a fault, an element is delivered once: {} was repeated", job);
 }
 
 } // namespace troupe::testkit::chaos

@@ -34,18 +34,11 @@ duration longest(duration ttl) { return ttl * 102 / 100 + 2ms; }
 
 /// Commands that modify `key`. Most leave it as it was before.
 std::vector<command> random_modification(random_source& rng, const std::string& key) {
-  switch (rng.below(5)) {
-  case 0:
-    return {{"SET", key, "initial"}};
-  case 1:
-    return {{"SET", key, "1"}, {"DEL", key}};
-  case 2:
-    return {{"SET", key, "1"}, {"RENAME", key, "renamed"}};
-  case 3:
-    return {{"SET", key, "1"}, {"PEXPIRE", key, "-1"}};
-  default:
-    return {{"SET", key, "1", "PX", "1"}};
-  }
+  return one_of<std::vector<command>>(rng, {{{"SET", key, "initial"}},
+                                            {{"SET", key, "1"}, {"DEL", key}},
+                                            {{"SET", key, "1"}, {"RENAME", key, "renamed"}},
+                                            {{"SET", key, "1"}, {"PEXPIRE", key, "-1"}},
+                                            {{"SET", key, "1", "PX", "1"}}});
 }
 
 } // namespace
@@ -66,15 +59,14 @@ task run_counter(conversation self) {
     const auto replies = co_await client.replies();
     settle(context.increments, replies[increment], replies[increment].starts_with(':'));
     if (!is_unavailable(replies[read]) && bulk_number(replies[read]) < acknowledged)
-      context.cluster.add_violation("a read sees all previously acknowledged writes");
+      context.fail("a read sees all previously acknowledged writes");
     if (replies[watch] != ok_reply || is_unavailable(replies[value]))
       continue;
     co_await delay(context.cluster, uniform(self.rng, 0ms, 100ms));
     client.send_transaction({command{"SET", "counter", std::to_string(bulk_number(replies[value]) + 1)}});
     ++context.transactions.indeterminate;
     const auto outcome = co_await client.replies();
-    settle(context.transactions, outcome.back(),
-           outcome.back().starts_with("*1")); // otherwise a conflict or OOM
+    settle(context.transactions, outcome.back(), outcome.back().starts_with("*1")); // or a conflict, or OOM
   }
 }
 
@@ -85,11 +77,10 @@ task check_counters(workload_context& context) {
   const auto check = [&](const std::string& reply, const counter_bounds& bounds) {
     const auto most = bounds.acknowledged + bounds.indeterminate;
     if (!reply.starts_with('$'))
-      context.cluster.add_violation("a healthy cluster serves reads: " + to_string(command{reply}));
+      context.fail("a healthy cluster serves reads: {}", to_string(command{reply}));
     else if (const auto value = bulk_number(reply); value < bounds.acknowledged || value > most)
-      context.cluster.add_violation(
-          fmt::format("increments apply exactly once: a counter is {}, expected {} to {}", value,
-                      bounds.acknowledged, most));
+      context.fail("increments apply exactly once: a counter is {}, expected {} to {}", value,
+                   bounds.acknowledged, most);
   };
   check(replies[1], context.transactions);
   check(replies[2], context.increments);
@@ -104,7 +95,7 @@ task renew_lock(conversation self) {
   constexpr auto first_ttl = 50ms, second_ttl = 500ms;
   auto& cluster = self.context.cluster;
   const auto key = fmt::format("lock {}", self.request.number);
-  const auto epoch = self.context.epoch();
+  const auto epoch = epoch_of(cluster);
   const auto acquired_at = cluster.now();
   redis_client owner(cluster, self.node, select_reserved_database);
   const auto acquired =
@@ -119,9 +110,9 @@ task renew_lock(conversation self) {
   redis_client reader(cluster, self.node, select_reserved_database);
   const auto read = co_await reader.replies_to({"EXISTS", key});
   const auto renewed = co_await owner.replies();
-  if (read.back() == ":0\r\n" && renewed.back() == ":1\r\n" && self.context.epoch() == epoch &&
+  if (read.back() == ":0\r\n" && renewed.back() == ":1\r\n" && epoch_of(cluster) == epoch &&
       cluster.now() < renew_at + shortest(second_ttl))
-    cluster.add_violation(fmt::format("an expired key does not return: r{} renewed it", self.request.number));
+    self.context.fail("an expired key does not return: r{} renewed it", self.request.number);
 }
 
 task compete_for_lock(conversation self) {
@@ -135,12 +126,12 @@ task compete_for_lock(conversation self) {
     attempt.ttl =
         std::chrono::floor<std::chrono::milliseconds>(uniform(self.rng, 20ms, is_long ? 5s : 300ms));
     attempt.sent = context.cluster.now();
-    attempt.epoch_at_send = context.epoch();
+    attempt.epoch_at_send = epoch_of(context.cluster);
     const auto replies = co_await client.replies_to(
         {"SET", attempt.key, "mine", "NX", "PX", std::to_string(attempt.ttl / 1ms)});
     const auto& reply = replies.back();
     attempt.replied = context.cluster.now();
-    attempt.epoch_at_reply = context.epoch();
+    attempt.epoch_at_reply = epoch_of(context.cluster);
     attempt.result = is_indeterminate(reply) ? unknown
                      : reply == ok_reply     ? acquired
                      : reply[0] == '-'       ? failed
@@ -178,14 +169,12 @@ void check_locks(workload_context& context) {
              !(attempt.sent <= other.replied && may_precede(attempt, other));
     };
     if (attempt.result == acquired && std::ranges::any_of(context.locks, overlaps))
-      return context.cluster.add_violation(
-          fmt::format("a lock does not expire early: it has two owners at {:.6f} s",
-                      in_seconds(attempt.replied - actors::virtual_epoch)));
+      return context.fail("a lock does not expire early: it has two owners at {:.6f} s",
+                          in_seconds(attempt.replied - actors::virtual_epoch));
     if (attempt.result == refused &&
         std::ranges::none_of(context.locks, [&](const auto& holder) { return may_block(holder, attempt); }))
-      return context.cluster.add_violation(
-          fmt::format("a lock expires after its TTL: it is still held at {:.6f} s",
-                      in_seconds(attempt.sent - actors::virtual_epoch)));
+      return context.fail("a lock expires after its TTL: it is still held at {:.6f} s",
+                          in_seconds(attempt.sent - actors::virtual_epoch));
   }
 }
 
@@ -205,23 +194,22 @@ task run_read_write(conversation self) {
   const auto after = client.send({"GET", key});
   const auto watch = client.send({"WATCH", key});
   const auto sent = cluster.now();
-  const auto epoch = self.context.epoch();
+  const auto epoch = epoch_of(cluster);
   const auto replies = co_await client.replies();
   for (const auto position : {pair, second_pair})
     if (const auto values = replies[position].substr(replies[position].find('\n') + 1);
         !is_unavailable(replies[position]) &&
         values.substr(0, values.size() / 2) != values.substr(values.size() / 2))
-      cluster.add_violation("transactions are atomic");
+      self.context.fail("transactions are atomic");
   if (replies[before] == wire::bulk(value))
-    cluster.add_violation("a read does not see a later pipelined write");
+    self.context.fail("a read does not see a later pipelined write");
   if (is_unavailable(replies[write]))
     co_return;
   const bool is_written = replies[write] == ok_reply;
-  if (is_unavailable(replies[after]) || cluster.now() >= sent + shortest(ttl) ||
-      self.context.epoch() != epoch)
+  if (is_unavailable(replies[after]) || cluster.now() >= sent + shortest(ttl) || epoch_of(cluster) != epoch)
     co_return;
   if ((replies[after] == wire::bulk(value)) != is_written)
-    cluster.add_violation("a client reads its own successful writes, and no rejected ones");
+    self.context.fail("a client reads its own successful writes, and no rejected ones");
   if (!is_written || replies[watch] != ok_reply)
     co_return;
 
@@ -234,7 +222,7 @@ task run_read_write(conversation self) {
   if (!outcome.back().starts_with("*2"))
     co_return;
   if (outcome.back().find(wire::bulk(value)) == std::string::npos)
-    cluster.add_violation("a successful transaction sees its watched key unchanged");
+    self.context.fail("a successful transaction sees its watched key unchanged");
 }
 
 /// Clients rarely observe such a position, because consecutive entries usually commit together.
@@ -246,8 +234,8 @@ void check_transactions(workload_context& context) {
       if (const auto* const single = std::get_if<cluster::run_command>(&write.operation);
           single && single->command.size() == 3 && single->command[0] == "SET" &&
           single->command[1] == "left")
-        return context.cluster.add_violation(fmt::format(
-            "transactions are atomic: a write of entry {} is only a part of one", entry->index.value));
+        return context.fail("transactions are atomic: a write of entry {} is only a part of one",
+                            entry->index.value);
   }
 }
 
@@ -270,8 +258,8 @@ task run_watch(conversation self) {
   watcher.send_transaction({command{"DEL", key}});
   const auto outcome = co_await watcher.replies();
   if (written[1] == ok_reply && outcome.back().starts_with("*1"))
-    cluster.add_violation(
-        fmt::format("a transaction aborts if a watched key has changed: r{} committed", self.request.number));
+    self.context.fail("a transaction aborts if a watched key has changed: r{} committed",
+                      self.request.number);
 }
 
 // ---- time
@@ -301,9 +289,9 @@ task probe_service(workload_context& context, std::set<replica_id> faulty, rando
         co_return;
       deadline = std::min(deadline, cluster.now() + max_correction_time);
       if (cluster.now() >= deadline && cluster.internals().has_quorum_without(faulty))
-        co_return cluster.add_violation(fmt::format(
+        co_return context.fail(
             "cluster time follows a majority of the clocks: TIME is off by {} s, and EXAT by {} s",
-            time_error_s, ttl_error_s));
+            time_error_s, ttl_error_s);
     }
     co_await delay(cluster, 500ms);
   }
@@ -317,7 +305,7 @@ task check_active_expiry(workload_context& context) {
   for (const auto deadline = cluster.now() + 5s;
        replies.back() == ok_reply && cluster.internals().committed().size() == before;) {
     if (cluster.now() >= deadline)
-      co_return cluster.add_violation("keys expire without being accessed");
+      co_return context.fail("keys expire without being accessed");
     co_await delay(cluster, 50ms);
   }
 }

@@ -67,8 +67,8 @@ task leave_while_blocked(conversation self) {
   co_await delay(cluster, 1s);
   const auto popped = co_await client.replies_to({"LPOP", key});
   if (pushed.back() == ":1\r\n" && is_null(popped.back()))
-    cluster.add_violation(fmt::format("a client that has left takes nothing: {} did on {}", to_string(pop),
-                                      to_string(self.node)));
+    self.context.fail("a client that has left takes nothing: {} did on {}", to_string(pop),
+                      to_string(self.node));
 }
 
 task wait_for_data(conversation self) {
@@ -97,8 +97,8 @@ task wait_for_data(conversation self) {
     context.blocked.erase(client.id());
     const bool has_timed_out = timeout > 0ms && context.cluster.now() >= sent + timeout * 99 / 100 - 1ms;
     if (!is_justified(context, replies.back(), has_timed_out))
-      context.cluster.add_violation(fmt::format("a blocked client gets data or times out: {} returned {}",
-                                                to_string(request), to_string(command{replies.back()})));
+      context.fail("a blocked client gets data or times out: {} returned {}", to_string(request),
+                   to_string(command{replies.back()}));
     if (!has_data(replies.back()))
       break;
   }
@@ -151,9 +151,8 @@ task check_wake_ups(workload_context& context) {
     co_await delay(context.cluster, 200ms); // a retry that was lost earlier is answered at the same time
     if (const auto still = context.blocked.find(waiter.first);
         still != context.blocked.end() && still->second.since == waiter.second.since)
-      co_return context.cluster.add_violation(
-          fmt::format("no lost wake-up: {} is blocked on {}, although there is data",
-                      to_string(waiter.second.original), to_string(waiter.second.node)));
+      co_return context.fail("no lost wake-up: {} is blocked on {}, although there is data",
+                             to_string(waiter.second.original), to_string(waiter.second.node));
   }
 }
 
@@ -220,9 +219,8 @@ task check_subscriber_counts(workload_context& context) {
       if (replies[0] == expected() && replies[1].ends_with(fmt::format(":{}\r\n", nodes.size())))
         break;
       if (cluster.now() > deadline)
-        co_return cluster.add_violation(fmt::format("subscriber counts converge: {} returned {}",
-                                                    to_string(node),
-                                                    to_string(command{replies[0], replies[1]})));
+        co_return context.fail("subscriber counts converge: {} returned {}", to_string(node),
+                               to_string(command{replies[0], replies[1]}));
       co_await delay(cluster, 100ms);
     }
   redis_client listener(cluster, nodes.front()), observer(cluster, nodes.back());
@@ -234,18 +232,17 @@ task check_subscriber_counts(workload_context& context) {
       co_await observer.replies_to({"EVAL", "return redis.call('publish', ARGV[1], 'm')", "0", "fresh"});
   const bool is_miscounted = seen[2].starts_with(':') && seen[2] != ":1\r\n"; // a limit may refuse the script
   if (!seen[0].ends_with(":1\r\n") || seen[1].find(" name=listener ") == std::string::npos || is_miscounted)
-    cluster.add_violation("a confirmed subscription is visible on all nodes: got " +
-                          to_string(command{seen[0], seen[1], seen[2]}));
+    context.fail("a confirmed subscription is visible on all nodes: got {}",
+                 to_string(command{seen[0], seen[1], seen[2]}));
 }
 
 void check_subscribers(workload_context& context,
                        const std::vector<server_history::logged_publication>& log) {
-  auto& cluster = context.cluster;
   for (const auto& message : context.acknowledged_messages)
     if (std::ranges::count_if(log, [&](const auto& logged) {
           return logged.channel == channel && logged.message == message;
         }) != 1)
-      return cluster.add_violation("a message is published exactly once: " + message);
+      return context.fail("a message is published exactly once: {}", message);
   for (const auto& client : context.subscribers) {
     auto next = client.messages.begin();
     for (const auto& logged : log) {
@@ -258,13 +255,12 @@ void check_subscribers(workload_context& context,
       }
       const bool is_due = has_more || (client.is_connected && logged.index <= context.delivered_index);
       if (is_due && logged.index > client.applied)
-        return cluster.add_violation(fmt::format("no gap on an open connection: a subscriber on {} missed {}",
-                                                 to_string(client.node), logged.message));
+        return context.fail("no gap on an open connection: a subscriber on {} missed {}",
+                            to_string(client.node), logged.message);
     }
     if (next != client.messages.end())
-      return cluster.add_violation(
-          fmt::format("subscribers get all messages in log order: a client of {} got {} out of order",
-                      to_string(client.node), *next));
+      return context.fail("subscribers get all messages in log order: a client of {} got {} out of order",
+                          to_string(client.node), *next);
   }
 }
 

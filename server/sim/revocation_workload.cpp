@@ -55,10 +55,9 @@ bool is_accepted(std::string_view reply) {
 /// Returns whether the reply to the last of these commands is a violation.
 bool check_reply(const conversation& self, const std::vector<command>& commands, std::string_view reply) {
   if (is_accepted(reply))
-    self.context.cluster.add_violation(
-        fmt::format("{}: r{} got {} for {} from {}", guarantee, self.request.number,
-                    to_string(command{reply.substr(0, 100)}), to_string(commands[commands.size() / 2]),
-                    to_string(self.node)));
+    self.context.fail("{}: r{} got {} for {} from {}", guarantee, self.request.number,
+                      to_string(command{reply.substr(0, 100)}), to_string(commands[commands.size() / 2]),
+                      to_string(self.node));
   return is_accepted(reply);
 }
 
@@ -120,7 +119,7 @@ task run_revocation(conversation self) {
   }
   for (int polls = 0; polls < 20; ++polls) {
     const log_index committed{cluster.internals().committed().size()};
-    co_await delay(cluster, std::chrono::milliseconds(150));
+    co_await delay(cluster, 150ms);
     if (has_node_behind(cluster, committed))
       break;
   }
@@ -150,9 +149,7 @@ void check_revocations(workload_context& context,
                        const std::vector<server_history::logged_publication>& log) {
   using namespace revoked_users;
   auto& cluster = context.cluster;
-  const auto report = [&](std::string_view effect) {
-    cluster.add_violation(fmt::format("{}: they have {}", guarantee, effect));
-  };
+  const auto report = [&](std::string_view effect) { context.fail("{}: they have {}", guarantee, effect); };
   if (std::ranges::count(log, marker, &server_history::logged_publication::channel) > 0)
     return report("published a message");
   for (const auto id : cluster.ids()) {

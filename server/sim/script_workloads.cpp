@@ -88,11 +88,11 @@ task disturb_script(workload_context& context, std::string key, random_source rn
     if (killed[0] != "+OK\r\n" && !is_indeterminate(killed[0]))
       --context.unused_kills;
     if (context.unused_kills < 0)
-      context.cluster.add_violation("only SCRIPT KILL kills a script: a refused one did");
+      context.fail("only SCRIPT KILL kills a script: a refused one did");
   }
   const auto read = co_await reader.replies();
   if (read[1] == wire::bulk("1"))
-    context.cluster.add_violation(fmt::format("no client sees a script half done: {} is 1", key));
+    context.fail("no client sees a script half done: {} is 1", key);
 }
 
 } // namespace
@@ -111,8 +111,7 @@ task run_slow_script(conversation self) {
   const auto replies = co_await client.replies();
   const auto& reply = replies[0];
   if (reply.starts_with("-ERR Script killed") && --context.unused_kills < 0)
-    context.cluster.add_violation(
-        fmt::format("only SCRIPT KILL kills a script: r{} had none", self.request.number));
+    context.fail("only SCRIPT KILL kills a script: r{} had none", self.request.number);
   co_await delay(context.cluster, 20ms).until(disturber);
 
   redis_client reader(context.cluster, context.cluster.pick_node(self.rng), select_reserved_database);
@@ -123,9 +122,8 @@ task run_slow_script(conversation self) {
   const bool may_have_run = !is_endless && (has_succeeded || is_indeterminate(reply));
   const bool is_valid = read[1] == wire::bulk("2") ? may_have_run : read[1] == "$-1\r\n" && !has_succeeded;
   if (!is_valid || (reply.starts_with(':') && !has_succeeded))
-    context.cluster.add_violation(
-        fmt::format("a slow script takes effect as its reply says: r{} got {}, and left {}",
-                    self.request.number, to_string(command{reply}), to_string(command{read[1]})));
+    context.fail("a slow script takes effect as its reply says: r{} got {}, and left {}", self.request.number,
+                 to_string(command{reply}), to_string(command{read[1]}));
 }
 
 task await_end_of_scripts(workload_context& context) {
@@ -153,7 +151,7 @@ task run_scripts(conversation self) {
       client.send({"EXEC"});
     const auto replies = co_await client.replies_to({"EXISTS", aborted_marker});
     if (replies.back() == ":1\r\n")
-      self.context.cluster.add_violation("an aborted script leaves no write");
+      self.context.fail("an aborted script leaves no write");
     co_await delay(self.context.cluster, uniform(self.rng, 0ms, 30ms));
   }
 }
@@ -162,8 +160,7 @@ void check_aborted_scripts(workload_context& context,
                            const std::vector<server_history::logged_publication>& log) {
   for (const auto& logged : log)
     if (logged.message == aborted_marker)
-      return context.cluster.add_violation(
-          fmt::format("an aborted script publishes nothing: entry {} does", logged.index.value));
+      return context.fail("an aborted script publishes nothing: entry {} does", logged.index.value);
 }
 
 } // namespace troupe::testkit::chaos

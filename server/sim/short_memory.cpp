@@ -84,7 +84,7 @@ class short_memory_run {
   void expect_writes() {
     for (const auto node : others_) {
       const auto reply = cluster_.execute({"SET", "short-memory:probe", "v"}, node).value_or("nothing");
-      expect(reply == "+OK\r\n", "a healthy majority serves writes", "SET gets " + first_line(reply));
+      expect(reply == "+OK\r\n", "a healthy majority serves writes", "SET gets " + wire::first_line(reply));
     }
   }
 
@@ -94,7 +94,8 @@ class short_memory_run {
     for (int attempt = 0; attempt < 20 && violations_.empty(); ++attempt, cluster_.run_for(500ms))
       if (reply = cluster_.execute(request, rng_.pick(others_)).value_or("-"); !reply.starts_with('-'))
         return;
-    expect(false, "a healthy majority serves writes", to_string(request) + " gets " + first_line(reply));
+    expect(false, "a healthy majority serves writes",
+           to_string(request) + " gets " + wire::first_line(reply));
   }
 
   client_id open(const command& request) {
@@ -109,8 +110,6 @@ class short_memory_run {
       bytes += next;
     return bytes.find(text) != bytes.npos;
   }
-
-  static std::string first_line(const std::string& reply) { return reply.substr(0, reply.find('\r')); }
 
   void expect(bool holds, std::string_view invariant, std::string_view detail) {
     if (!holds && violations_.empty())

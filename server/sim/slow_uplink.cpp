@@ -19,12 +19,8 @@ std::vector<std::string> check_slow_uplink(server_cluster& cluster, random_sourc
   for (const auto node : others)
     cluster.network().set_quality(slow, node, link_quality{.bandwidth = bandwidth});
 
-  // A deletion is never refused. One round of them occupies the uplink for twelve seconds.
-  constexpr std::size_t key_bytes = 500; // a trace would truncate longer ones
-  const std::string key(key_bytes, 'x');
-  std::vector<std::string_view> words(1 + bandwidth / 2 / key_bytes, key);
-  words.front() = "DEL";
-  const auto request = wire::encode(command(words));
+  // One round of these occupies the uplink for twelve seconds.
+  const auto request = wire::large_deletion(bandwidth / 2, 500);
   auto& sockets = cluster.sockets();
   std::vector<client_id> clients;
   while (clients.size() < client_count)

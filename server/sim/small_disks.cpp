@@ -62,7 +62,7 @@ class small_disk_run {
       reply = execute({"SET", key_name(0), "again"});
     }
     if (reply != "+OK\r\n")
-      return "SET still gets " + reply.substr(0, reply.find('\r'));
+      return "SET still gets " + wire::first_line(reply);
     // A node that has lagged may have spent its room on the log, and then needs more space.
     for (const auto id : cluster_.ids())
       cluster_.grow_disk(id);
@@ -124,8 +124,7 @@ class small_disk_run {
       const auto kind = static_cast<load_kind>(static_cast<std::uint64_t>(first) + rng_.below(kinds));
       std::vector<command> commands;
       for (auto count = 1 + rng_.below(kind == load_kind::huge_deletion ? 3 : 16); count > 0; --count)
-        for (auto& next : make_request(kind))
-          commands.push_back(std::move(next));
+        commands.append_range(make_request(kind));
       if (const auto node = rng_.pick(cluster_.ids()); cluster_.running(node))
         clients_.push_back(send_all(cluster_, node, std::move(commands)));
       cluster_.run_for(1ms * rng_.below(rng_.bernoulli(0.5) ? 3 : 300));
@@ -186,7 +185,7 @@ class small_disk_run {
     const auto half = used_bytes() / 2;
     for (std::uint64_t next = 0; next < keys_ && used_bytes() > half; next += 2)
       if (const auto reply = execute({"DEL", key_name(next), key_name(next + 1)}); !reply.starts_with(':'))
-        return "DEL gets " + reply.substr(0, reply.find('\r'));
+        return "DEL gets " + wire::first_line(reply);
     return {};
   }
 
@@ -195,7 +194,7 @@ class small_disk_run {
     std::string reply;
     for (int attempt = 0; attempt < 10; ++attempt) {
       reply = cluster_.execute(request, cluster_.elect(), 60s).value_or("");
-      if (reply.starts_with("-NOSPACE") || !(is_unavailable(reply) || reply.starts_with("-LOADING")))
+      if (reply.starts_with("-NOSPACE") || !is_unavailable(reply))
         break;
       cluster_.run_for(500ms);
     }

@@ -117,9 +117,8 @@ class count_reader {
   }
   bool is_linearizable() const { return !is_readonly_ || is_watching_; }
   void report(std::string_view guarantee, std::int64_t count, std::int64_t at_least) {
-    self_.context.cluster.add_violation(fmt::format("{}: r{} read {} from {}, expected at least {}",
-                                                    guarantee, self_.request.number, count,
-                                                    to_string(self_.node), at_least));
+    self_.context.fail("{}: r{} read {} from {}, expected at least {}", guarantee, self_.request.number,
+                       count, to_string(self_.node), at_least);
   }
 
   conversation& self_;

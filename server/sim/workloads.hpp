@@ -23,6 +23,7 @@ struct counter_bounds {
 
 /// Changes whenever log time may have jumped: the number of elections, and of starts of all nodes.
 using clock_epoch = std::pair<std::size_t, std::uint64_t>;
+clock_epoch epoch_of(const server_cluster& cluster);
 
 /// One `SET NX PX`.
 struct lock_attempt {
@@ -71,7 +72,10 @@ struct workload_context {
   std::int64_t unused_kills = 0;
   bool may_unblock = false; ///< a client has sent CLIENT UNBLOCK
 
-  clock_epoch epoch() const;
+  template <class... Args>
+  void fail(fmt::format_string<Args...> violation, Args&&... args) const {
+    cluster.add_violation(fmt::format(violation, std::forward<Args>(args)...));
+  }
 };
 
 /// A request that is being run. Passed by value, because it must live as long as the coroutine.

@@ -1,6 +1,7 @@
 #include "server/sim/shards/shard_workloads.hpp"
 
 #include "server/sim/shards/shard_loss.hpp"
+#include "server/sim/workloads.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 
 #include <algorithm>
@@ -170,9 +171,8 @@ task run_watched_write(shard_conversation self) {
 std::uint64_t clock_changes(const sharded_cluster& shards) {
   std::uint64_t count = 0;
   for (std::size_t index = 0; index < shards.size(); ++index) {
-    count += shards.shard(index).internals().election_count();
-    for (const auto id : shards.shard(index).ids())
-      count += shards.shard(index).internals().at(id).incarnation();
+    const auto [elections, starts] = epoch_of(shards.shard(index));
+    count += elections + starts;
   }
   return count;
 }
@@ -224,7 +224,7 @@ command random_large_write(shard_conversation& self) {
       if (are_pairs)
         args.push_back(self.rng.hex_string(1 + self.rng.below(8)));
     }
-    return command(std::vector<std::string_view>(args.begin(), args.end()));
+    return command(args);
   };
   const auto count = 1 + self.rng.below(self.rng.bernoulli(0.2) ? 200 : 40);
   const auto number = std::to_string(1 + self.rng.below(self.rng.bernoulli(0.5) ? 100 : 5'000));
@@ -262,26 +262,16 @@ command random_bulk_write(shard_conversation& self) {
   const auto value = self.rng.hex_string(1 + self.rng.below(self.rng.bernoulli(0.2) ? 1'500 : 100));
   const auto ttl = std::to_string(1 + self.rng.below(self.rng.bernoulli(0.5) ? 100 : 5'000));
   const auto text = self.tag + "string" + number;
-  switch (self.rng.below(10)) {
-  case 0:
-    return {"UNLINK", text, self.tag + "list"};
-  case 1:
-    return {"PEXPIRE", text, ttl};
-  case 2:
-    return {"COPY", text, self.tag + "copy", "REPLACE"};
-  case 3:
-    return {"RPUSH", self.tag + "list", value};
-  case 4:
-    return {"HSET", self.tag + "hash", number, value};
-  case 5:
-    return {"HPEXPIRE", self.tag + "hash", ttl, "FIELDS", "1", number};
-  case 6:
-    return {"XADD", self.tag + "stream", "MAXLEN", "3", "*", "field", value};
-  case 7:
-    return {"SET", text, value, "PX", ttl};
-  default:
-    return {"SET", text, value};
-  }
+  return one_of<command>(self.rng, {{"UNLINK", text, self.tag + "list"},
+                                    {"PEXPIRE", text, ttl},
+                                    {"COPY", text, self.tag + "copy", "REPLACE"},
+                                    {"RPUSH", self.tag + "list", value},
+                                    {"HSET", self.tag + "hash", number, value},
+                                    {"HPEXPIRE", self.tag + "hash", ttl, "FIELDS", "1", number},
+                                    {"XADD", self.tag + "stream", "MAXLEN", "3", "*", "field", value},
+                                    {"SET", text, value, "PX", ttl},
+                                    {"SET", text, value},
+                                    {"SET", text, value}});
 }
 
 /// Makes the slot span several chunks, and changes it between the rounds of a copy. `handover_checker`
@@ -327,9 +317,8 @@ task run_publisher(shard_conversation self) {
   redis_client subscriber(shards.shard(listening.shard), listening.node);
   co_await subscriber.replies_to({"SUBSCRIBE", self.name});
   cluster_client client(shards, self.any_node());
-  for (std::uint64_t number = 1, count = 1 + self.rng.below(4); number <= count; ++number) {
+  for (std::uint64_t number = 1, count = 1 + self.rng.below(4); number <= count; ++number)
     co_await client.reply_to({"PUBLISH", self.name, std::to_string(number)});
-  }
   co_await shards.sleep(1s);
   const auto received = shards.shard(listening.shard).sockets().receive(subscriber.id());
   std::string_view rest = received;
