@@ -12,7 +12,7 @@ std::optional<shard_machine> cluster_client::redirect_target() const {
     return std::nullopt;
   const auto line = std::string_view(reply_).substr(0, reply_.size() - 2);
   const auto address = line.substr(line.rfind(' ') + 1);
-  const auto target = shards_.locate(address);
+  const auto target = shards_.network().locate(address);
   if (target && address == site{target->shard}.client_address(target->node))
     return target;
   shards_.shard(node_.shard).add_violation(fmt::format("MOVED names the client address of a node: {}", line));

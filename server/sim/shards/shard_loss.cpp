@@ -1,4 +1,8 @@
-#include "server/sim/shards/shard_loss.hpp"
+// The loss of a whole shard in a chaos run, and the operator who follows "Replace a lost shard" in
+// server/docs/shards.md. The directories survive, so the usual checkers apply: no acknowledged write may be
+// lost.
+
+#include "server/sim/shards/shard_workloads.hpp"
 
 #include "testkit/cluster/chaos/random_values.hpp"
 
@@ -6,12 +10,9 @@
 
 namespace troupe::testkit::chaos {
 
-namespace shard_loss {
 namespace {
 
 using namespace std::chrono_literals;
-
-constexpr std::string_view ok = "+OK\r\n";
 
 // ---- the loss
 
@@ -86,7 +87,7 @@ class shard_replacement {
         calls_.emplace_back(send_command(shards_, shards_.pick_node(shard, rng_), request, reply_));
     shards_.run_until([&] { return sent.is_done(); }, shards_.now() + 60s);
     context_.log(fmt::format("{} at shard {}: {}", to_string(request), shard, to_string(command{reply_})));
-    return reply_ == ok;
+    return reply_ == "+OK\r\n";
   }
 
   /// A shard may still be electing a leader, or not have heard the latest from another. One that has extended
@@ -130,11 +131,9 @@ class shard_replacement {
 };
 
 } // namespace
-} // namespace shard_loss
 
 task lose_shard_during_move(shard_context& context, cluster::hash_slot slot, random_source rng,
                             std::function<task()> use_slot) {
-  using namespace shard_loss;
   using enum lost_news;
   auto& shards = context.shards;
   const auto& committed = shards.handovers();
@@ -164,19 +163,7 @@ task lose_shard_during_move(shard_context& context, cluster::hash_slot slot, ran
 }
 
 void replace_lost_shard(shard_context& context, random_source rng) {
-  shard_loss::shard_replacement(context, std::move(rng)).run();
-}
-
-task try_to_forget_live_shard(shard_context& context, random_source rng) {
-  auto& shards = context.shards;
-  const auto target = rng.below(shards.size() - 1); // the last one may leave by itself
-  const auto name = shards.handovers().state(target).name;
-  const auto asked = shards.pick_node(rng.below(shards.size()), rng);
-  redis_client client(shards.shard(asked.shard), asked.node);
-  const auto replies = co_await client.replies_to({"CLUSTER", "FORGET", name, "FORCE"});
-  if (replies[0] == shard_loss::ok)
-    context.fail(fmt::format("a live shard is not removed by force: shard {} has removed shard {}",
-                             asked.shard, target));
+  shard_replacement(context, std::move(rng)).run();
 }
 
 } // namespace troupe::testkit::chaos

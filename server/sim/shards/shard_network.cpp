@@ -29,12 +29,12 @@ std::string describe_status(const cluster::shard_status& status) {
 
 } // namespace
 
-std::optional<shard_machine> locate(const shard_list& shards, std::string_view address) {
-  for (std::size_t shard = 0; shard < shards.size(); ++shard) {
+std::optional<shard_machine> shard_network::locate(std::string_view address) const {
+  for (std::size_t shard = 0; shard < shards_.size(); ++shard) {
     const site place{shard};
     if (!address.starts_with(place.subnet()))
       continue;
-    for (const auto node : shards[shard]->ids())
+    for (const auto node : shards_[shard]->ids())
       if (address == place.peer_address(node) || address == place.client_address(node))
         return shard_machine{shard, node};
   }
@@ -53,7 +53,7 @@ shard_network::shard_network(const shard_list& shards, std::uint64_t seed)
 }
 
 void shard_network::send(shard_machine from, cluster::shard_contact sender, cluster::to_shard envelope) {
-  const auto to = locate(shards_, envelope.to.address);
+  const auto to = locate(envelope.to.address);
   // A shard that is still being constructed is not in the list.
   if (!to || from.shard >= shards_.size() || envelope.to.address != site{to->shard}.peer_address(to->node))
     return;

@@ -21,9 +21,6 @@ struct shard_machine {
 
 using shard_list = std::vector<std::unique_ptr<server_cluster>>;
 
-/// The machine with this client or peer address.
-std::optional<shard_machine> locate(const shard_list& shards, std::string_view address);
-
 class shard_network {
  public:
   struct packet {
@@ -43,6 +40,8 @@ class shard_network {
   shard_network(const shard_network&) = delete;
   shard_network& operator=(const shard_network&) = delete;
 
+  /// The machine with this client or peer address.
+  std::optional<shard_machine> locate(std::string_view address) const;
   /// Has one endpoint for each shard; see `endpoint`. Its cuts and qualities apply to all nodes of that
   /// shard.
   network_links& links() { return network_.links; }

@@ -1,6 +1,5 @@
 #include "server/sim/shards/shard_workloads.hpp"
 
-#include "server/sim/shards/shard_loss.hpp"
 #include "server/sim/workloads.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 
@@ -386,20 +385,50 @@ task run_leave(shard_conversation self) {
   context.is_resizing = false;
 }
 
-task run_force(shard_conversation self) { return try_to_forget_live_shard(self.context, self.rng); }
+/// Sends CLUSTER FORGET FORCE for a shard that has only the usual faults, and expects no OK.
+task run_force(shard_conversation self) {
+  auto& shards = self.context.shards;
+  const auto target = self.rng.below(shards.size() - 1); // the last one may leave by itself
+  const auto name = shards.handovers().state(target).name;
+  const auto asked = shards.pick_node(self.rng.below(shards.size()), self.rng);
+  redis_client client(shards.shard(asked.shard), asked.node);
+  const auto replies = co_await client.replies_to({"CLUSTER", "FORGET", name, "FORCE"});
+  if (replies[0] == "+OK\r\n")
+    self.context.fail(fmt::format("a live shard is not removed by force: shard {} has removed shard {}",
+                                  asked.shard, target));
+}
 
 task run_loss(shard_conversation self) {
   return lose_shard_during_move(self.context, self.slot(), self.rng, [self] { return run_access(self); });
 }
 
+struct shard_workload {
+  std::string_view name;
+  task (*start)(shard_conversation);
+};
+
+/// In the order of `shard_workload_kind`.
+constexpr shard_workload shard_workloads[] = {{"read and write", run_access},
+                                              {"watch", run_watched_write},
+                                              {"measure a TTL", run_ttl},
+                                              {"fill", run_bulk},
+                                              {"write a large value to", run_large_write},
+                                              {"queue", run_queue},
+                                              {"publish", run_publisher},
+                                              {"move", run_move},
+                                              {"leave", run_leave},
+                                              {"try FORGET FORCE", run_force},
+                                              {"lose a shard during the move of", run_loss}};
+static_assert(std::size(shard_workloads) == std::to_underlying(shard_workload_kind::lose) + 1);
+
 } // namespace
 
+std::string sharded_schedule::describe(const shard_request& request) {
+  return fmt::format("{} {}", shard_workloads[std::to_underlying(request.kind)].name, request.tag);
+}
+
 task start_shard_workload(shard_context& context, const shard_request& request) {
-  constexpr std::array workloads{run_access,      run_watched_write, run_ttl,       run_bulk,
-                                 run_large_write, run_queue,         run_publisher, run_move,
-                                 run_leave,       run_force,         run_loss};
-  static_assert(workloads.size() == static_cast<std::size_t>(shard_workload_kind::lose) + 1);
-  return workloads.at(static_cast<std::size_t>(request.kind))(
+  return shard_workloads[std::to_underlying(request.kind)].start(
       {context, fmt::format("r{}", request.number), request.tag, {request.seed, 0}});
 }
 

@@ -26,4 +26,14 @@ task start_shard_workload(shard_context& context, const shard_request& request);
 /// Needs healthy shards. A move must then succeed, and so must a read of each register.
 task check_healthy_shards(shard_context& context, random_source rng);
 
+// ---- in shard_loss.cpp
+
+/// Moves the slot to or from `sharded_schedule::lost_shard`, and kills that shard at a random step.
+/// @param use_slot  starts a client of the slot
+task lose_shard_during_move(shard_context& context, cluster::hash_slot slot, random_source rng,
+                            std::function<task()> use_slot);
+
+/// Runs the shards until a restored one has taken the place of the lost one. Call it between their steps.
+void replace_lost_shard(shard_context& context, random_source rng);
+
 } // namespace troupe::testkit::chaos

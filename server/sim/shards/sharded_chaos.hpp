@@ -48,7 +48,7 @@ struct sharded_schedule {
   std::size_t owners = 0;                  ///< the other shards begin without slots
   std::vector<std::string> tags{};         ///< the hash tags of all keys, in braces
   bool forms_under_faults = false;         ///< otherwise the fault phase begins when all shards serve
-  std::optional<std::size_t> lost_shard{}; ///< has no faults but the `lose` request; see shard_loss.hpp
+  std::optional<std::size_t> lost_shard{}; ///< has no faults but the `lose` request; see shard_loss.cpp
 
   std::string describe() const;
   static std::string describe(const shard_request& request);

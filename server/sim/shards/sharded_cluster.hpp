@@ -40,9 +40,6 @@ class sharded_cluster {
   shard_network& network() { return network_; }
   handover_checker& handovers() { return handovers_; }
   const handover_checker& handovers() const { return handovers_; }
-  std::optional<shard_machine> locate(std::string_view address) const {
-    return testkit::locate(shards_, address);
-  }
   /// A running node of the shard, or any node if there is none.
   shard_machine pick_node(std::size_t index, random_source& rng) const {
     return {index, shard(index).pick_node(rng)};

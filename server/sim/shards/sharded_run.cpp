@@ -1,7 +1,6 @@
 // Runs a sharded schedule: the shards form, the fault phase follows, and then they must come to rest.
 
-#include "server/sim/shards/shard_loss.hpp"
-#include "server/sim/workloads.hpp"
+#include "server/sim/shards/shard_workloads.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/cluster/chaos/run_monitor.hpp"
 
@@ -95,8 +94,12 @@ class sharded_run {
   sharded_run(const sharded_schedule& plan, const event_logger& logger)
       : plan_(plan), shard_plans_(plan_.shards), monitor_([this] { return shards_.now(); }, logger),
         shards_(plan.seed) {
-    for (const auto& shard_plan : shard_plans_)
-      add_shard(shard_plan);
+    for (const auto& shard_plan : shard_plans_) {
+      const auto index = shards_.add_shard(cluster_options_of(shard_plan, nullptr));
+      nodes_.emplace_back(shards_.shard(index), random_source(shard_plan.seed, shard_repair_rng_stream),
+                          monitor_.notes(prefix_of(index)));
+      monitor_.watch(nodes_.back(), prefix_of(index));
+    }
     shards_.network().on_delivery_status(std::bind_front(&sharded_run::on_packet, this));
   }
 
@@ -112,13 +115,6 @@ class sharded_run {
 
  private:
   static std::string prefix_of(std::size_t shard) { return fmt::format("shard {}: ", shard); }
-
-  void add_shard(const server_schedule& plan) {
-    const auto index = shards_.add_shard(cluster_options_of(plan, nullptr));
-    nodes_.emplace_back(shards_.shard(index), random_source(plan.seed, shard_repair_rng_stream),
-                        monitor_.notes(prefix_of(index)));
-    monitor_.watch(nodes_.back(), prefix_of(index));
-  }
 
   void on_packet(const shard_network::packet& sent, delivery_status status) {
     monitor_.count_message(sent.from.node, sent.frame, status);

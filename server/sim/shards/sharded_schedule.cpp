@@ -1,5 +1,6 @@
 // The random setup, faults and requests of a sharded chaos run.
 
+#include "protocol/overloaded.hpp"
 #include "server/sim/shards/sharded_chaos.hpp"
 
 #include <array>
@@ -89,12 +90,8 @@ void add_shards_and_faults(sharded_schedule& plan, std::size_t shards, const sch
 }
 
 bool throttles_nodes(const sharded_fault& spec) {
-  return visit_kind(spec, []<class K>([[maybe_unused]] const K& kind) {
-    if constexpr (std::is_same_v<K, throttle_fault>)
-      return kind.scope != link_scope::clients;
-    else
-      return false;
-  });
+  const auto is_between_nodes = [](const throttle_fault& kind) { return kind.scope != link_scope::clients; };
+  return visit_kind(spec, overloaded{is_between_nodes, [](const auto&) { return false; }});
 }
 
 /// A move takes milliseconds. So half of them begin just before a fault, and clients begin with each.
@@ -190,21 +187,6 @@ std::string sharded_schedule::describe() const {
                         settings.max_memory, settings.slot_chunk_bytes, places[index].text());
   }
   return fmt::format("{}\nfaults between shards: {}", text, places.back().text());
-}
-
-std::string sharded_schedule::describe(const shard_request& request) {
-  constexpr std::array<std::string_view, 11> names{"read and write",
-                                                   "watch",
-                                                   "measure a TTL",
-                                                   "fill",
-                                                   "write a large value to",
-                                                   "queue",
-                                                   "publish",
-                                                   "move",
-                                                   "leave",
-                                                   "try FORGET FORCE",
-                                                   "lose a shard during the move of"};
-  return fmt::format("{} {}", names.at(static_cast<std::size_t>(request.kind)), request.tag);
 }
 
 } // namespace troupe::testkit::chaos
