@@ -10,7 +10,6 @@
 
 namespace troupe::testkit::chaos {
 
-namespace recovery_steps {
 namespace {
 
 using namespace std::chrono_literals;
@@ -171,12 +170,10 @@ std::vector<std::string> run_new_cluster(const server_cluster& old, restored_bac
 }
 
 } // namespace
-} // namespace recovery_steps
 
 forced_recovery::forced_recovery(server_cluster& cluster, const server_schedule& plan, note_logger log)
-    : cluster_(cluster), seed_(plan.seed), log_(std::move(log)),
-      rng_(seed_, recovery_steps::moment_rng_stream), keeps_survivors_(rng_.bernoulli(0.25)),
-      watcher_(watch_terms(cluster_.now() + plan.fault_phase)) {
+    : cluster_(cluster), seed_(plan.seed), log_(std::move(log)), rng_(seed_, moment_rng_stream),
+      keeps_survivors_(rng_.bernoulli(0.25)), watcher_(watch_terms(cluster_.now() + plan.fault_phase)) {
   cluster_.schedule_at(cluster_.now() + uniform(rng_, duration(0), plan.fault_phase),
                        [this] { inspect_directories(); });
 }
@@ -194,7 +191,6 @@ task forced_recovery::watch_terms(instant end) {
 }
 
 void forced_recovery::inspect_directories() {
-  using namespace recovery_steps;
   const auto& committed = cluster_.internals().committed();
   std::vector<virtual_disk> directories;
   for (const auto id : cluster_.ids())
@@ -234,7 +230,6 @@ void forced_recovery::inspect_directories() {
 }
 
 std::vector<std::string> forced_recovery::restore() {
-  using namespace recovery_steps;
   random_source rng(seed_, restore_rng_stream);
   std::optional<stored_log> chosen;
   const virtual_disk* chosen_files = nullptr;

@@ -1,6 +1,8 @@
-#include "server/sim/member_copies.hpp"
+// The fault `copy`: servers start from copies of running members' directories
+// (server/docs/design/membership.md).
 
 #include "server/router/state_machine.hpp"
+#include "server/sim/server_nodes.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 
 #include <fmt/format.h>

@@ -10,7 +10,6 @@
 
 namespace troupe::testkit::chaos {
 
-namespace revoked_users {
 namespace {
 
 using namespace std::chrono_literals;
@@ -98,10 +97,8 @@ bool has_node_behind(const server_cluster& cluster, log_index index) {
 }
 
 } // namespace
-} // namespace revoked_users
 
 task run_revocation(conversation self) {
-  using namespace revoked_users;
   auto& cluster = self.context.cluster;
   const auto name = fmt::format("revoked{}", self.request.number);
   redis_client creator(cluster, self.node);
@@ -147,7 +144,6 @@ task run_revocation(conversation self) {
 
 void check_revocations(workload_context& context,
                        const std::vector<server_history::logged_publication>& log) {
-  using namespace revoked_users;
   auto& cluster = context.cluster;
   const auto report = [&](std::string_view effect) { context.fail("{}: they have {}", guarantee, effect); };
   if (std::ranges::count(log, marker, &server_history::logged_publication::channel) > 0)

@@ -70,7 +70,7 @@ void check_settings(const server_settings& server, std::size_t nodes) {
 }
 
 /// Checks the options, and returns those of the machines.
-simulation_options machine_options(const server_cluster_options& options) {
+simulation_options machine_options(const server_cluster_options& options, bool checks_raft) {
   check_cluster_size(options.replicas);
   check_settings(options.server, options.replicas);
   check_quality(options.network, "option network");
@@ -93,28 +93,16 @@ simulation_options machine_options(const server_cluster_options& options) {
                             ? options.trace_file
                             : create_trace_in_directory(options.seed),
           .syncs_in_background = true,
+          .checks_raft = checks_raft,
           .network = {.can_hold = false, .rng_stream = stream_rng_stream}};
-}
-
-simulation_options without_raft_checks(simulation_options options) {
-  options.checks_raft = false;
-  return options;
-}
-
-server_cluster_options options_for_copies(const server_cluster& original, std::uint64_t seed) {
-  return {.replicas = original.ids().size(),
-          .seed = seed,
-          .server = original.settings(),
-          .site = original.place()};
 }
 
 } // namespace
 
-server_cluster::server_cluster(const server_cluster_options& options, simulation_options machines)
-    : sim_(std::move(machines), *this), settings_(options.server),
-      sockets_(sim_, streams_, {options.seed, socket_rng_stream}, options.site), peers_{sim_, streams_,
-                                                                                        options.site},
-      send_to_shard_(options.send_to_shard),
+server_cluster::server_cluster(const server_cluster_options& options, bool checks_raft)
+    : sim_(machine_options(options, checks_raft), *this), settings_(options.server),
+      sockets_(sim_, streams_, {options.seed, socket_rng_stream}, options.site),
+      peers_(sim_, streams_, options.site), send_to_shard_(options.send_to_shard),
       session_prefix_(options.backup ? "restored-" : options.site.prefix()) {
   if (settings_.scripts_take_time)
     sim_.loop().allow_suspension();
@@ -123,16 +111,18 @@ server_cluster::server_cluster(const server_cluster_options& options, simulation
 }
 
 server_cluster::server_cluster(const server_cluster& original, std::uint64_t seed)
-    : server_cluster(options_for_copies(original, seed),
-                     without_raft_checks(machine_options(options_for_copies(original, seed)))) {
+    : server_cluster(server_cluster_options{.replicas = original.ids().size(),
+                                            .seed = seed,
+                                            .server = original.settings(),
+                                            .site = original.place()},
+                     false) {
   machines_ = original.machines_;
   peers_.last_incarnation = seed; // far from those of the original, and of other copies
   for (const auto id : ids())
     sim_.at(id).change_member(original.member_of(id));
 }
 
-server_cluster::server_cluster(const server_cluster_options& options)
-    : server_cluster(options, machine_options(options)) {
+server_cluster::server_cluster(const server_cluster_options& options) : server_cluster(options, true) {
   for (const auto id : ids()) {
     machines_.push_back(
         {.name = place().name_of(id), .version = settings_.version, .volume = ++volume_count_});

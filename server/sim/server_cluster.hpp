@@ -190,7 +190,7 @@ class server_cluster : public cluster_controls, simulated_program {
     store::user_table_ptr saved_users;
   };
 
-  server_cluster(const server_cluster_options& options, simulation_options machines);
+  server_cluster(const server_cluster_options& options, bool checks_raft);
 
   std::unique_ptr<simulated_process> make_process(machine& node) override;
   void wipe_disk(machine& node) override;

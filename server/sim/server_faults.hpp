@@ -1,7 +1,6 @@
 #pragma once
 // The kinds of faults that only servers have. testkit/cluster/chaos/fault.hpp describes their members.
 
-#include "server/sim/member_copies.hpp"
 #include "server/sim/server_nodes.hpp"
 #include "testkit/cluster/chaos/faults.hpp"
 

@@ -209,11 +209,10 @@ void server_process::on_link_event(cluster::link_event event) {
 
 void server_process::deliver(cluster::link_event event) {
   router_inputs_ += std::holds_alternative<raft::received>(event) ? 0 : 1;
-  if (const auto* const received = std::get_if<raft::received>(&event)) {
+  if (const auto* const received = std::get_if<raft::received>(&event))
     sim_.checks().leases.on_receive(node_.member, *received);
-  } else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event)) {
+  else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event))
     sim_.checks().leases.on_connection_closed(node_.member, closed->peer);
-  }
   std::vector<cluster::link_event> events;
   events.push_back(std::move(event));
   server_->receive(std::move(events));

@@ -9,7 +9,6 @@
 
 namespace troupe::testkit::chaos {
 
-namespace stale_reading {
 namespace {
 
 using namespace std::chrono_literals;
@@ -131,10 +130,8 @@ class count_reader {
 };
 
 } // namespace
-} // namespace stale_reading
 
 task run_stale_reads(conversation self) {
-  using namespace stale_reading;
   auto& cluster = self.context.cluster;
   redis_client admin(cluster, cluster.pick_node(self.rng));
   count_reader reader(self);

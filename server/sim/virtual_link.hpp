@@ -1,7 +1,7 @@
 #pragma once
 // The peer connections of simulated servers. Messages travel as the frames of server/peer/frames.hpp.
 // Handshakes and address discovery are not simulated: a message reaches the node that has the receiver's id.
-// Each link does ask its `identity_guard`s; see member_copies.hpp. It also drives a `connection_monitor` for
+// Each link does ask its `identity_guard`s; see member_copies.cpp. It also drives a `connection_monitor` for
 // each peer, as the real transport does.
 
 #include "protocol/cluster/connection_monitor.hpp"
