@@ -64,44 +64,35 @@ bool read_yes_or_no(reader& in) {
   return false;
 }
 
+raft::replication_mode read_replication(reader& in) {
+  using enum raft::replication_mode;
+  return in.one_of({"quorum", "all"}, "policy") == 0 ? minimal_quorum : all_followers;
+}
+
 void read_option(reader& in, setup& config) {
-  const std::vector<std::string_view> names{"election_timeout",
-                                            "heartbeat",
-                                            "lease",
-                                            "retry",
-                                            "commit_notice",
-                                            "startup_delay",
-                                            "leader_contact_timeout",
-                                            "snapshot_after",
-                                            "one_entry_per_append",
-                                            "replication"};
-  const auto name = names[in.one_of(names, "option")];
-  if (name == "election_timeout") {
-    config.raft.election_timeout_min = in.time("the minimum election timeout");
-    config.raft.election_timeout_max = in.require("..").time("the maximum election timeout");
-  } else if (name == "heartbeat") {
-    config.raft.heartbeat_interval = in.time("the heartbeat interval");
-    // By default, nothing is retransmitted before the next heartbeat.
-    config.raft.retry_min = config.raft.heartbeat_interval;
-  } else if (name == "lease") {
-    config.raft.lease = in.time("the lease");
-  } else if (name == "retry") {
-    config.raft.retry_min = in.time("the minimum retry interval");
-  } else if (name == "commit_notice") {
-    config.raft.commit_notice_delay = in.time("the commit notice delay");
-  } else if (name == "startup_delay") {
-    config.raft.startup_delay = in.time("the startup election delay");
-  } else if (name == "leader_contact_timeout") {
-    config.router.leader_contact_timeout = in.time("the leader contact timeout");
-  } else if (name == "snapshot_after") {
-    config.router.snapshot_after_bytes = in.number("a size in bytes", 0, max_bytes);
-  } else if (name == "one_entry_per_append") {
-    config.one_entry_per_append = read_yes_or_no(in);
-  } else if (name == "replication") {
-    config.raft.replication = in.one_of({"quorum", "all"}, "policy") == 0
-                                  ? raft::replication_mode::minimal_quorum
-                                  : raft::replication_mode::all_followers;
-  }
+  auto& raft = config.raft;
+  auto& router = config.router;
+  const auto read_election_timeout = [&] {
+    raft.election_timeout_min = in.time("the minimum election timeout");
+    raft.election_timeout_max = in.require("..").time("the maximum election timeout");
+  };
+  const struct {
+    std::string_view name;
+    std::function<void()> read;
+  } options[] = {
+      {"election_timeout", read_election_timeout},
+      // By default, nothing is retransmitted before the next heartbeat.
+      {"heartbeat", [&] { raft.retry_min = raft.heartbeat_interval = in.time("the heartbeat interval"); }},
+      {"lease", [&] { raft.lease = in.time("the lease"); }},
+      {"retry", [&] { raft.retry_min = in.time("the minimum retry interval"); }},
+      {"commit_notice", [&] { raft.commit_notice_delay = in.time("the commit notice delay"); }},
+      {"startup_delay", [&] { raft.startup_delay = in.time("the startup election delay"); }},
+      {"leader_contact_timeout",
+       [&] { router.leader_contact_timeout = in.time("the leader contact timeout"); }},
+      {"snapshot_after", [&] { router.snapshot_after_bytes = in.number("a size in bytes", 0, max_bytes); }},
+      {"one_entry_per_append", [&] { config.one_entry_per_append = read_yes_or_no(in); }},
+      {"replication", [&] { raft.replication = read_replication(in); }}};
+  options[in.one_of(names_in(options), "option")].read();
 }
 
 /// Log Matching: logs that share an entry must be identical up to it. Returns the first index that violates

@@ -205,7 +205,7 @@ std::vector<replica_id> reader::replicas() {
 }
 
 message_filter reader::read_simple_filter() {
-  drills::message_filter filter;
+  message_filter filter;
   if (accept("oldest"))
     filter.pick = pick_mode::oldest;
   else if (accept("newest"))

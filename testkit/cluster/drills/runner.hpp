@@ -123,7 +123,7 @@ class runner {
   void run_with_deliveries(const std::function<void()>& work);
   void schedule_arrival(std::uint64_t number);
   void change_links(const cut& links, void (network_links::*change)(replica_id, replica_id));
-  std::set<std::string> written_keys() const;
+  std::set<std::string> written_keys(std::size_t max) const;
   void write_replica(json::json_writer& out, replica_id id);
   void write_message(json::json_writer& out, const held_message& message);
   std::set<std::string> revivable_mids();

@@ -141,10 +141,10 @@ std::string describe_entry(const raft::entry& entry) {
          (members->learners.empty() ? "" : " and learners " + format_ids(members->learners));
 }
 
-std::set<std::string> runner::written_keys() const {
+std::set<std::string> runner::written_keys(std::size_t max) const {
   std::set<std::string> keys;
   for (const auto& request : cluster_.requests())
-    if (request.command[0] != "GET" && keys.size() < max_listed)
+    if (request.command[0] != "GET" && keys.size() < max)
       keys.emplace(request.command[1]);
   return keys;
 }
@@ -176,7 +176,7 @@ std::string runner::final_expectations() {
   };
   for (const auto prop : {property::role, property::term, property::log, property::commit})
     expect(to_string(prop), [&](replica_id id) { return value_of(prop, id); });
-  for (const auto& key : written_keys())
+  for (const auto& key : written_keys(max_listed))
     expect(fmt::format("value \"{}\" at", key),
            [&](replica_id id) { return '"' + cluster_.value(id, key) + '"'; });
   for (const auto& [client, number] : last_request_) {
@@ -204,7 +204,7 @@ void runner::write_replica(json::json_writer& out, replica_id id) {
   if (is_running)
     write_role_state(out, cluster_.core(id), sim_.at(id).clock.to_local(cluster_.now()));
   std::vector<std::string> values;
-  for (const auto& key : written_keys())
+  for (const auto& key : written_keys(max_listed))
     if (const auto value = is_running ? cluster_.value(id, key) : ""; !value.empty())
       values.push_back(printable(key) + '=' + printable(value));
   out.member("values", values);
@@ -311,11 +311,7 @@ void runner::write_state(json::json_writer& out) {
   out.member("time", cluster_.now() - actors::virtual_epoch);
   out.member("max_timer", drill_.setup.raft.election_timeout_max);
   out.member("replicas", cluster_.ids(), [&](replica_id id) { write_replica(out, id); });
-  std::set<std::string> keys;
-  for (const auto& request : cluster_.requests())
-    if (request.command[0] != "GET")
-      keys.emplace(request.command[1]);
-  out.member("unlisted_keys", keys.size() - written_keys().size());
+  out.member("unlisted_keys", written_keys(SIZE_MAX).size() - written_keys(max_listed).size());
   out.member("cuts", sim_.network().describe_cuts(format_id));
   const auto& held = sim_.network().held_view();
   out.member("message_count", held.size());
