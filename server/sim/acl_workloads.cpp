@@ -13,8 +13,8 @@ namespace {
 
 /// Whether the node could not decide, or may have been too old to know ACL.
 bool is_inconclusive(std::string_view reply) {
-  return is_unavailable(reply) || reply.find("may be outdated") != reply.npos || reply.starts_with("-BUSY") ||
-         reply.find("-ERR unknown command") != reply.npos || reply.find("OOM") != reply.npos ||
+  return is_unavailable(reply) || reply.contains("may be outdated") || reply.starts_with("-BUSY") ||
+         reply.contains("-ERR unknown command") || reply.contains("OOM") ||
          reply.starts_with("-ERR The leader changed");
 }
 
@@ -27,9 +27,7 @@ std::vector<command> random_access(const std::string& key, random_source& rng) {
   return {{rng.bernoulli(0.5) ? "EVAL" : "EVAL_RO", "return redis.call('get', ARGV[1])", "0", key}};
 }
 
-bool is_denial(std::string_view reply) {
-  return reply.find("NOPERM") != reply.npos || reply.find("ACL failure") != reply.npos;
-}
+bool is_denial(std::string_view reply) { return reply.contains("NOPERM") || reply.contains("ACL failure"); }
 
 void violate(conversation& self, std::string_view guarantee, std::string_view reply) {
   self.context.fail("{}: r{} got {}", guarantee, self.request.number, to_string(command{reply}));

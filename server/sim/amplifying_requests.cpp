@@ -57,10 +57,6 @@ std::size_t encoded_size(std::span<const std::string> command) {
   return bytes;
 }
 
-bool is_among(std::string_view name, std::initializer_list<std::string_view> names) {
-  return std::ranges::find(names, name) != names.end();
-}
-
 void populate_collections(std::vector<arguments>& commands, std::size_t shape) {
   const auto [count, size] = collection_shapes[shape];
   arguments list{"RPUSH", shaped_key('l', shape)}, set{"SADD", shaped_key('t', shape)};
@@ -145,8 +141,8 @@ amplifying_requests::amplifying_requests(std::span<const std::uint8_t> choices)
 void amplifying_requests::stay_in_database() {
   stays_in_database_ = true;
   std::erase_if(commands_, [](const store::command_info* info) {
-    return is_among(info->name.substr(0, info->name.find(' ')),
-                    {"FLUSHALL", "FLUSHDB", "SWAPDB", "MOVE", "ACL", "CONFIG", "FUNCTION", "SCRIPT"});
+    return is_one_of(info->name.substr(0, info->name.find(' ')),
+                     {"FLUSHALL", "FLUSHDB", "SWAPDB", "MOVE", "ACL", "CONFIG", "FUNCTION", "SCRIPT"});
   });
 }
 
@@ -230,8 +226,7 @@ arguments amplifying_requests::with_repeated_option(const store::command_info& i
   const auto inside = part.substr(1, part.size() - (part.ends_with(" ...]") ? 6 : 2));
   const auto required = " <" + std::string(inside) + "> ";
   const auto repetitions = choose_repetitions();
-  const bool is_counted =
-      syntax.find("num") != syntax.npos && is_among(inside, {"key", "field", "field value"});
+  const bool is_counted = syntax.contains("num") && is_one_of(inside, {"key", "field", "field value"});
   const bool is_verbatim = !is_counted && choose(2) == 0;
 
   std::string replacement;
@@ -264,19 +259,14 @@ std::vector<arguments> amplifying_requests::repeated_command() {
   const auto repeated = command();
   const auto room = std::max<std::size_t>(1, max_request_bytes / encoded_size(repeated));
   std::vector<arguments> commands(std::min(choose_repetitions(), room), repeated);
-  switch (choose(4)) {
-  case 0: // A script makes the whole transaction take the path of scripts.
+  const auto variation = choose(4);
+  if (variation == 0) // A script makes the whole transaction take the path of scripts.
     commands.insert(commands.begin(), arguments{"EVAL", "return 1", "0"});
-    break;
-  case 1: // A new destination each time multiplies the results of COPY and of the STORE commands.
-    if (const std::size_t target = repeated[0] == "COPY" || repeated[0] == "BITOP" ? 2 : 1;
-        target < repeated.size())
-      for (std::size_t n = 1; n < commands.size(); ++n)
-        commands[n][target] += std::to_string(n);
-    break;
-  default:
-    break;
-  }
+  // A new destination each time multiplies the results of COPY and of the STORE commands.
+  const std::size_t target = repeated[0] == "COPY" || repeated[0] == "BITOP" ? 2 : 1;
+  if (variation == 1 && target < repeated.size())
+    for (std::size_t n = 1; n < commands.size(); ++n)
+      commands[n][target] += std::to_string(n);
   return commands;
 }
 
@@ -299,11 +289,10 @@ std::optional<std::string> amplifying_requests::argument(const store::command_in
     return "*"; // The generator's own ids are lower than those of the population.
   if (placeholder == "numkeys" || placeholder.find_first_of("abcdefghijklmnopqrstuvwxyz") == placeholder.npos)
     return std::nullopt;
-  if (placeholder.find("key") != placeholder.npos ||
-      is_among(placeholder, {"source", "destination", "src", "dst"}))
+  if (placeholder.contains("key") || is_one_of(placeholder, {"source", "destination", "src", "dst"}))
     return key(info);
-  if (is_among(placeholder, {"value", "element", "member", "member1", "member2", "field", "pivot", "message",
-                             "channel", "shardchannel", "arg"}))
+  if (is_one_of(placeholder, {"value", "element", "member", "member1", "member2", "field", "pivot", "message",
+                              "channel", "shardchannel", "arg"}))
     return element();
   if (placeholder == "timeout" && info.has(store::command_flag::blocking))
     return "0.001";
@@ -334,14 +323,14 @@ std::optional<std::string> amplifying_requests::stream_argument(const store::com
     return choose_from({">", "0"});
   if (placeholder == "id")
     return std::to_string(choose(2) == 0 ? choose(4) : choose(500));
-  if (is_among(placeholder, {"start", "end"}))
+  if (is_one_of(placeholder, {"start", "end"}))
     return (placeholder == "start") == (info.name != "XREVRANGE") ? "-" : "+";
   return std::nullopt;
 }
 
 std::optional<std::string> amplifying_requests::number(const store::command_info& info,
                                                        std::string_view placeholder) {
-  if (is_among(placeholder, {"score", "weight"}))
+  if (is_one_of(placeholder, {"score", "weight"}))
     return std::to_string(choose(10'000));
   if (placeholder == "longitude" || placeholder == "latitude")
     return std::to_string(choose(85));
@@ -352,15 +341,14 @@ std::optional<std::string> amplifying_requests::number(const store::command_info
   if (placeholder == "offset") // 14335 is the last byte of a string's first page, and 114687 its last bit
     return choose_from(
         {"0", "0", "7", "14335", "114687", "70000", "8000000", "60000000", "536870000", "4294967200"});
-  if (is_among(placeholder, {"count", "limit", "len", "radius", "width", "height"}))
+  if (is_one_of(placeholder, {"count", "limit", "len", "radius", "width", "height"}))
     return choose_from({"1", "100", "10000", "1000000", "2000000000", "-1000", "-3000000", "-2000000000"});
   if (placeholder == "increment" && info.name.ends_with("FLOAT"))
     return choose_from({"1.5", "1e4900", "1e-4900"});
-  if (is_among(placeholder, {"start", "stop", "end"}))
+  if (is_one_of(placeholder, {"start", "stop", "end"}))
     return placeholder == "start" ? "0" : "-1";
-  if (is_among(placeholder, {"min", "max"}))
-    return (placeholder == "min" ? "-" : "+") +
-           std::string(info.name.find("LEX") == info.name.npos ? "inf" : "");
+  if (is_one_of(placeholder, {"min", "max"}))
+    return (placeholder == "min" ? "-" : "+") + std::string(info.name.contains("LEX") ? "" : "inf");
   return std::nullopt;
 }
 

@@ -129,7 +129,7 @@ class bulk_run {
       cluster_.run_for(20ms);
       const auto replies = sockets_.receive(job);
       pending -= static_cast<std::size_t>(std::ranges::count(replies, '\n'));
-      if (replies.find('-') != replies.npos)
+      if (replies.contains('-'))
         violations_.push_back("a bulk job alone fails no write: it gets " +
                               replies.substr(replies.find('-')));
       else if (cluster_.now() > deadline)

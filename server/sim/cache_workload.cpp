@@ -34,8 +34,8 @@ std::vector<command> random_cache_write(random_source& rng, std::string_view key
 
 /// Whether a RESP3 message tells the client to stop using its cached value of the key.
 bool ends_caching(std::string_view message, std::string_view key) {
-  return message.starts_with('>') && (message.find(key) != message.npos || message.ends_with("_\r\n") ||
-                                      message.find("tracking-redir-broken") != message.npos);
+  return message.starts_with('>') &&
+         (message.contains(key) || message.ends_with("_\r\n") || message.contains("tracking-redir-broken"));
 }
 
 /// Polls until one of the two connections reports an invalidation, or has closed.
@@ -96,7 +96,7 @@ task run_cache(conversation self) {
       if (!reply.starts_with('>') && --missing == 0)
         break;
     }
-    if (reply.find('-') != reply.npos) // an error, possibly inside the reply to EXEC
+    if (reply.contains('-')) // an error, possibly inside the reply to EXEC
       continue;
     const std::string value(reply.ends_with("_\r\n") ? "" : wire::last_bulk(reply));
     // As in Redis, the reply of a script can precede the invalidation of a key that it found expired.

@@ -114,8 +114,7 @@ task run_slow_reader(conversation self) {
   const auto bytes =
       position == std::string::npos ? -1 : wire::leading_number(listed[0].substr(position + field.size()));
   // The last reply may exceed the limit.
-  if (listed[0].find("id=") != std::string::npos &&
-      (bytes < 0 || bytes > 2 * std::int64_t{resp::output_soft_limit}))
+  if (listed[0].contains("id=") && (bytes < 0 || bytes > 2 * std::int64_t{resp::output_soft_limit}))
     self.context.fail("client output buffers are bounded: a client has {} bytes", bytes);
   if (!self.rng.bernoulli(0.2))
     co_return;

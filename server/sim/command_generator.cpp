@@ -38,10 +38,6 @@ std::vector<std::string_view> split_alternatives(std::string_view text) {
   return all;
 }
 
-bool is_one_of(std::string_view name, std::initializer_list<std::string_view> names) {
-  return std::find(names.begin(), names.end(), name) != names.end();
-}
-
 store::stream sample_stream() {
   constexpr std::string_view fields[] = {"a", "1"};
   store::stream entries;
@@ -86,19 +82,13 @@ std::vector<std::string> command_generator::generate(const store::command_info& 
   if (space != std::string_view::npos)
     args_.emplace_back(info.name.substr(space + 1));
   expand(info.arguments);
-  switch (args_.size() == 1 ? 3 : rng_.below(50)) { // occasionally corrupt the command
-  case 0:
+  const auto corruption = args_.size() == 1 ? 3 : rng_.below(50); // most values leave the command intact
+  if (corruption == 0)
     args_.pop_back();
-    break;
-  case 1:
+  else if (corruption == 1)
     args_.push_back(args_[rng_.below(args_.size())]);
-    break;
-  case 2:
+  else if (corruption == 2)
     args_[1 + rng_.below(args_.size() - 1)] = rng_.pick(string_choices{"x", "", "0", "-1", "get"});
-    break;
-  default:
-    break;
-  }
   return args_;
 }
 
@@ -149,7 +139,7 @@ std::string command_generator::generate_arg(std::string_view name) {
     return new_stream_id(); // a time-based id would make all later generated ids too small
   if (name.find_first_of("abcdefghijklmnopqrstuvwxyz") == std::string_view::npos)
     return std::string(name);
-  if (name.find("key") != std::string_view::npos || is_one_of(name, {"source", "destination", "src", "dst"}))
+  if (name.contains("key") || is_one_of(name, {"source", "destination", "src", "dst"}))
     return random_key();
   if (is_one_of(name, {"seconds", "milliseconds", "unix-time-seconds", "unix-time-milliseconds"})) {
     if (rng_.below(20) == 0)
@@ -169,7 +159,7 @@ std::string command_generator::generate_arg(std::string_view name) {
     return generate_stream_arg(name);
   if (info_->group == "geo")
     return generate_geo_arg(name);
-  if (name.find("db") != std::string_view::npos || name.starts_with("index1") || name.starts_with("index2"))
+  if (name.contains("db") || name.starts_with("index1") || name.starts_with("index2"))
     return rng_.below(20) == 0 ? "16" : std::to_string(rng_.below(3));
   if (is_one_of(name, {"value", "element", "member", "field", "pivot", "comparison-value"}))
     return rng_.below(3) == 0
@@ -183,7 +173,7 @@ std::string command_generator::generate_arg(std::string_view name) {
     return random_number();
   if (name == "encoding")
     return rng_.pick(string_choices{"u8", "i8", "u3", "i5", "u63", "i64", "u1", "i17", "u64", "x"});
-  if (name == "offset" && info_->name.find("BIT") != std::string_view::npos && rng_.below(4) == 0)
+  if (name == "offset" && info_->name.contains("BIT") && rng_.below(4) == 0)
     return "#" + std::to_string(rng_.below(5));
   if (is_one_of(name, {"offset", "start", "end"}) && is_one_of(info_->group, {"string", "bitmap"}) &&
       rng_.below(10) == 0) { // around the end of a string's first page
@@ -280,7 +270,7 @@ std::string command_generator::random_number() {
 
 /// A score bound, or a member bound for the LEX commands.
 std::string command_generator::random_bound() {
-  if (info_->name.find("LEX") != std::string_view::npos)
+  if (info_->name.contains("LEX"))
     return rng_.pick(string_choices{"-", "+", "[a", "(a", "[b", "(c", "[", "(1", "[9", "a"});
   // One draw per statement: compilers evaluate operands in different orders.
   const bool is_exclusive = rng_.below(4) == 0;

@@ -4,12 +4,17 @@
 #include "protocol/random_source.hpp"
 #include "server/store/dispatch/command_info.hpp"
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 namespace troupe::testkit {
+
+inline bool is_one_of(std::string_view name, std::initializer_list<std::string_view> names) {
+  return std::ranges::contains(names, name);
+}
 
 /// Expands the syntax in the command table: upper-case tokens are literals, others are placeholders.
 /// `[a | b]` is an optional choice, `<a | b>` a required choice, and `[a ...]` a repetition.

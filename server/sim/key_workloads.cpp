@@ -221,7 +221,7 @@ task run_read_write(conversation self) {
   const auto outcome = co_await client.replies_to({"EXEC"});
   if (!outcome.back().starts_with("*2"))
     co_return;
-  if (outcome.back().find(wire::bulk(value)) == std::string::npos)
+  if (!outcome.back().contains(wire::bulk(value)))
     self.context.fail("a successful transaction sees its watched key unchanged");
 }
 

@@ -110,19 +110,14 @@ task wait_for_data(conversation self) {
 
 task run_produce(conversation self) {
   redis_client client(self.context.cluster, self.node, select_reserved_database);
-  const bool in_transaction = self.rng.bernoulli(0.2);
-  if (in_transaction)
-    client.send({"MULTI"});
-  for (auto count = 1 + self.rng.below(3); count > 0; --count) {
+  client.send_all(random_batch(self.rng, 0.2, 3, [&](std::uint64_t count) {
     const auto job = fmt::format("{}.{}", self.request.number, count);
-    client.send(
-        one_of<command>(self.rng, {{"RPUSH", "jobs", job},
-                                   {"EVAL", "return redis.call('lpush', 'jobs', ARGV[1], ARGV[1])", "0", job},
-                                   {"ZADD", "ranked jobs", "1", job},
-                                   {"XADD", "events", "MAXLEN", "4", "*", "job", job}}));
-  }
-  if (in_transaction)
-    client.send({"EXEC"});
+    return one_of<command>(self.rng,
+                           {{"RPUSH", "jobs", job},
+                            {"EVAL", "return redis.call('lpush', 'jobs', ARGV[1], ARGV[1])", "0", job},
+                            {"ZADD", "ranked jobs", "1", job},
+                            {"XADD", "events", "MAXLEN", "4", "*", "job", job}});
+  }));
   co_await client.replies();
 }
 
@@ -231,21 +226,20 @@ task check_subscriber_counts(workload_context& context) {
   const auto seen =
       co_await observer.replies_to({"EVAL", "return redis.call('publish', ARGV[1], 'm')", "0", "fresh"});
   const bool is_miscounted = seen[2].starts_with(':') && seen[2] != ":1\r\n"; // a limit may refuse the script
-  if (!seen[0].ends_with(":1\r\n") || seen[1].find(" name=listener ") == std::string::npos || is_miscounted)
+  if (!seen[0].ends_with(":1\r\n") || !seen[1].contains(" name=listener ") || is_miscounted)
     context.fail("a confirmed subscription is visible on all nodes: got {}",
                  to_string(command{seen[0], seen[1], seen[2]}));
 }
 
-void check_subscribers(workload_context& context,
-                       const std::vector<server_history::logged_publication>& log) {
+void check_subscribers(workload_context& context) {
   for (const auto& message : context.acknowledged_messages)
-    if (std::ranges::count_if(log, [&](const auto& logged) {
+    if (std::ranges::count_if(context.publications, [&](const auto& logged) {
           return logged.channel == channel && logged.message == message;
         }) != 1)
       return context.fail("a message is published exactly once: {}", message);
   for (const auto& client : context.subscribers) {
     auto next = client.messages.begin();
-    for (const auto& logged : log) {
+    for (const auto& logged : context.publications) {
       const bool has_more = next != client.messages.end();
       if (logged.channel != channel)
         continue;

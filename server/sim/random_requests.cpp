@@ -198,13 +198,7 @@ class request_source {
       commands.push_back({"SELECT", std::to_string(rng_.below(3))});
     if (rng_.bernoulli(allows_stale_reads_ ? 0.5 : 0.1))
       commands.push_back({"READONLY"});
-    const bool in_transaction = rng_.bernoulli(0.25);
-    if (in_transaction)
-      commands.push_back({"MULTI"});
-    for (auto count = 1 + rng_.below(8); count > 0; --count)
-      commands.push_back(store_command());
-    if (in_transaction)
-      commands.push_back({"EXEC"});
+    commands.append_range(random_batch(rng_, 0.25, 8, [this](auto) { return store_command(); }));
     return commands;
   }
 

@@ -85,7 +85,7 @@ task attack_node(conversation self, std::string name) {
     const auto replies = co_await client.replies();
     if (check_reply(self, commands, replies.back()))
       co_return;
-    if (replies.back().starts_with("-NOPERM") && replies.back().find("outdated") == std::string::npos)
+    if (replies.back().starts_with("-NOPERM") && !replies.back().contains("outdated"))
       co_return;
   }
 }
@@ -142,11 +142,10 @@ task run_revocation(conversation self) {
   co_await delay(cluster, 100ms).until([&] { return std::ranges::all_of(attacks, &task::is_done); });
 }
 
-void check_revocations(workload_context& context,
-                       const std::vector<server_history::logged_publication>& log) {
+void check_revocations(workload_context& context) {
   auto& cluster = context.cluster;
   const auto report = [&](std::string_view effect) { context.fail("{}: they have {}", guarantee, effect); };
-  if (std::ranges::count(log, marker, &server_history::logged_publication::channel) > 0)
+  if (std::ranges::contains(context.publications, marker, &server_history::logged_publication::channel))
     return report("published a message");
   for (const auto id : cluster.ids()) {
     if (!cluster.running(id))

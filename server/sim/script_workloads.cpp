@@ -142,13 +142,7 @@ task await_end_of_scripts(workload_context& context) {
 task run_scripts(conversation self) {
   redis_client client(self.context.cluster, self.node, select_reserved_database);
   for (auto rounds = 1 + self.rng.below(3); rounds > 0 && client.is_connected(); --rounds) {
-    const bool in_transaction = self.rng.bernoulli(0.2);
-    if (in_transaction)
-      client.send({"MULTI"});
-    for (auto count = 1 + self.rng.below(4); count > 0; --count)
-      client.send(random_script_or_write(self.rng));
-    if (in_transaction)
-      client.send({"EXEC"});
+    client.send_all(random_batch(self.rng, 0.2, 4, [&](auto) { return random_script_or_write(self.rng); }));
     const auto replies = co_await client.replies_to({"EXISTS", aborted_marker});
     if (replies.back() == ":1\r\n")
       self.context.fail("an aborted script leaves no write");
@@ -156,9 +150,8 @@ task run_scripts(conversation self) {
   }
 }
 
-void check_aborted_scripts(workload_context& context,
-                           const std::vector<server_history::logged_publication>& log) {
-  for (const auto& logged : log)
+void check_aborted_scripts(workload_context& context) {
+  for (const auto& logged : context.publications)
     if (logged.message == aborted_marker)
       return context.fail("an aborted script publishes nothing: entry {} does", logged.index.value);
 }

@@ -159,8 +159,7 @@ bool server_cluster::on_fatal(machine& node, const std::string& reason) {
   const auto has_removed_node = [&](replica_id id) {
     return running(id) && state(id).cluster().was_removed(node.member);
   };
-  const bool is_about_removal =
-      reason.find("removed") != reason.npos || reason.find("upgrade") != reason.npos;
+  const bool is_about_removal = reason.contains("removed") || reason.contains("upgrade");
   // The nodes that know of the removal may be down, so the log is the evidence.
   const auto removes_node = [&](const raft::entry_ptr& entry) {
     const auto payload = entry ? cluster::decode_payload(*entry) : std::nullopt;

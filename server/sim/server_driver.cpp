@@ -86,12 +86,13 @@ class server_driver final : public cluster_driver {
   void verify(run_result& result) override {
     auto replayed = cluster_.replay();
     const auto known = static_cast<std::ptrdiff_t>(cluster_.violations().size());
+    context_.publications = std::move(replayed.publications);
     check_locks(context_);
     check_transactions(context_);
-    check_aborted_scripts(context_, replayed.publications);
-    check_revocations(context_, replayed.publications);
+    check_aborted_scripts(context_);
+    check_revocations(context_);
     if (replayed.violations.empty()) // otherwise the replay may have stopped early
-      check_subscribers(context_, replayed.publications);
+      check_subscribers(context_);
     result.violations = std::move(replayed.violations);
     result.violations.insert(result.violations.end(), cluster_.violations().begin() + known,
                              cluster_.violations().end());

@@ -53,20 +53,17 @@ certainty certainty_of(const cluster::operation& op) {
     return certainty::nothing;
   const bool depends_on_time =
       name.ends_with("TTL") || name == "XPENDING" || name == "XINFO CONSUMERS" || name == "TIME";
-  return depends_on_time || name.find("RAND") != name.npos ? certainty::reply_type : certainty::whole_reply;
+  return depends_on_time || name.contains("RAND") ? certainty::reply_type : certainty::whole_reply;
+}
+
+bool mentions(const cluster::operation& op, std::string_view text) {
+  return cluster::encode_payload({{}, 0, op}).view().contains(text);
 }
 
 /// RANDOMKEY depends on which expired keys a node has reclaimed.
-bool is_repeatable(const cluster::operation& op) {
-  const auto bytes = cluster::encode_payload({{}, 0, op});
-  return bytes.view().find("randomkey") == std::string_view::npos;
-}
-
+bool is_repeatable(const cluster::operation& op) { return !mentions(op, "randomkey"); }
 /// A replay cannot know when a script was killed. It may be one of several in a transaction.
-bool was_killed(const cluster::operation& op) {
-  const auto bytes = cluster::encode_payload({{}, 0, op});
-  return bytes.view().find("ERR Script killed by user") != std::string_view::npos;
-}
+bool was_killed(const cluster::operation& op) { return mentions(op, "ERR Script killed by user"); }
 
 /// Whether a node has replaced the write with an error, for a reason that a replay does not have.
 bool is_refused(const cluster::operation& op) {
@@ -202,7 +199,7 @@ class reference_store final : public replay::model {
     });
     auto applied = store_.apply(entry, payload, {}, offset);
     const auto& reply = applied.result.reply;
-    const bool is_rejected = reply.starts_with('-') && reply.find(store::oom_error) != reply.npos;
+    const bool is_rejected = reply.starts_with('-') && reply.contains(store::oom_error);
     const bool is_denied = reply.starts_with("-NOPERM") || reply.starts_with("-NOAUTH") || // checked first
                            reply.starts_with("-CROSSSLOT") || is_misdirected(applied.result.outcome);
     if (payload && !applied.is_skipped && !is_denied && is_rejected != must_reject &&
@@ -332,7 +329,7 @@ std::string server_history::on_responses(const std::string& session, const resp:
       continue;
     op.return_time = ++logical_clock_;
     if (!bytes.empty() && !bytes.starts_with("-ERR This command was executed") &&
-        bytes.find("-ERR reply exceeds") == bytes.npos &&
+        !bytes.contains("-ERR reply exceeds") &&
         !(store::is_read_only(asked) && bytes.starts_with("-ERR request exceeds")))
       op.reply = bytes; // otherwise a limit of the node has replaced it
   }

@@ -102,13 +102,20 @@ actors::server_setup server_process::make_setup() {
   setup.router.max_staleness = settings.timeouts.election;
   setup.router.response_window_bytes = settings.response_window_bytes;
   setup.router.max_client_reply_batch_bytes = settings.max_client_reply_batch_bytes;
-  if (settings.max_memory > 0)
-    setup.router.initial_settings = {{"maxmemory", std::to_string(settings.max_memory)}};
-  if (settings.max_request_memory > 0)
-    setup.router.initial_settings.push_back(
-        {"max-request-memory", std::to_string(settings.max_request_memory)});
-  if (settings.allows_stale_reads)
-    setup.router.initial_settings.push_back({"stale-reads", "yes"});
+  const auto set_if = [&](bool differs, std::string_view name, const auto& value) {
+    if (differs)
+      setup.router.initial_settings.push_back({std::string(name), fmt::to_string(value)});
+  };
+  std::string preferred;
+  for (const auto node : settings.preferred_leaders)
+    preferred += (preferred.empty() ? "" : " ") + cluster_.place().name_of(node);
+  set_if(settings.max_memory > 0, "maxmemory", settings.max_memory);
+  set_if(settings.max_request_memory > 0, "max-request-memory", settings.max_request_memory);
+  set_if(settings.allows_stale_reads, "stale-reads", "yes");
+  set_if(settings.max_script_time_ms > 0, "max-script-time-ms", settings.max_script_time_ms);
+  set_if(settings.read_consistency == store::read_consistency::lease, store::read_consistency_setting,
+         "lease");
+  set_if(!preferred.empty(), store::preferred_leaders_setting, preferred);
   if (settings.node_memory > 0)
     setup.router.memory_limit = settings.node_memory + (std::uint64_t{node_.id.value} << 20);
   if (machine_.memory.limit > 0)
@@ -122,16 +129,6 @@ actors::server_setup server_process::make_setup() {
   setup.router.script_step_time = simulated_step_time;
   if (settings.scripts_take_time)
     setup.hooks.run_other_actors = [this] { return node_.keep_router_busy(actors::script_yield_interval); };
-  if (settings.max_script_time_ms > 0)
-    setup.router.initial_settings.push_back(
-        {"max-script-time-ms", std::to_string(settings.max_script_time_ms)});
-  if (settings.read_consistency == store::read_consistency::lease)
-    setup.router.initial_settings.push_back({std::string(store::read_consistency_setting), "lease"});
-  std::string preferred;
-  for (const auto node : settings.preferred_leaders)
-    preferred += (preferred.empty() ? "" : " ") + cluster_.place().name_of(node);
-  if (!preferred.empty())
-    setup.router.initial_settings.push_back({std::string(store::preferred_leaders_setting), preferred});
   if (settings.preferred_leader_delay)
     setup.router.preferred_leader_delay = *settings.preferred_leader_delay;
   setup.clients.busy_threshold_ms = settings.busy_threshold_ms;

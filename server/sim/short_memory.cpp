@@ -108,7 +108,7 @@ class short_memory_run {
     std::string bytes;
     for (std::string next; !(next = cluster_.sockets().receive(client)).empty(); cluster_.run_for(100ms))
       bytes += next;
-    return bytes.find(text) != bytes.npos;
+    return bytes.contains(text);
   }
 
   void expect(bool holds, std::string_view invariant, std::string_view detail) {

@@ -17,7 +17,7 @@ constexpr std::string_view count_key = "count", brief_key = "count: brief";
 
 /// Returns nullopt for an error or an aborted transaction. The count is the last value of the reply.
 std::optional<std::int64_t> count_in(std::string_view reply) {
-  if (reply.empty() || reply.starts_with('-') || reply.starts_with("*-1") || reply.find("\n-") != reply.npos)
+  if (reply.empty() || reply.starts_with('-') || reply.starts_with("*-1") || reply.contains("\n-"))
     return std::nullopt;
   return wire::leading_number(reply.starts_with(':') ? reply.substr(1) : wire::last_bulk(reply));
 }

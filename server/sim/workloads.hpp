@@ -66,6 +66,7 @@ struct workload_context {
   std::map<client_id, blocked_client> blocked{};
   std::list<subscriber> subscribers{};
   std::vector<std::string> acknowledged_messages{};
+  std::vector<server_history::logged_publication> publications{}; ///< set for the checks after the run
   /// All messages up to this index have had time to reach their subscribers.
   log_index delivered_index{};
   /// The SCRIPT KILL commands that have succeeded or may have, minus the scripts that were reported killed.
@@ -85,6 +86,19 @@ struct conversation {
   replica_id node; ///< where it connects
   random_source rng;
 };
+
+/// Draws from one to `max` commands, which with this probability form a transaction.
+/// @param draw  gets the number of commands that remain, with this one
+std::vector<command> random_batch(random_source& rng, double probability, std::uint64_t max,
+                                  const auto& draw) {
+  const bool in_transaction = rng.bernoulli(probability);
+  std::vector<command> commands(in_transaction ? 1 : 0, {"MULTI"});
+  for (auto count = 1 + rng.below(max); count > 0; --count)
+    commands.push_back(draw(count));
+  if (in_transaction)
+    commands.push_back({"EXEC"});
+  return commands;
+}
 
 // ---- random commands and misbehaving clients
 
@@ -138,7 +152,7 @@ task run_permissions(conversation self);
 /// Revokes a user, and then sends administrative and data commands as that user to every node. All must fail.
 task run_revocation(conversation self);
 /// Finds the effects of such commands whose replies were lost.
-void check_revocations(workload_context& context, const std::vector<server_history::logged_publication>& log);
+void check_revocations(workload_context& context);
 
 // ---- client-side caching
 
@@ -155,8 +169,7 @@ task run_scripts(conversation self);
 task run_slow_script(conversation self);
 /// Waits until the scripts of clients that have left can no longer cause -BUSY.
 task await_end_of_scripts(workload_context& context);
-void check_aborted_scripts(workload_context& context,
-                           const std::vector<server_history::logged_publication>& log);
+void check_aborted_scripts(workload_context& context);
 
 // ---- `redeliver-pops`
 
@@ -182,7 +195,7 @@ task check_wake_ups(workload_context& context);
 task check_subscriber_counts(workload_context& context);
 /// Each subscriber has received the messages in log order, without gaps or repetitions, for as long as its
 /// connection was open.
-void check_subscribers(workload_context& context, const std::vector<server_history::logged_publication>& log);
+void check_subscribers(workload_context& context);
 
 namespace workload_kind {
 inline constexpr workload_type pipeline{"pipeline", run_pipeline},

@@ -36,7 +36,7 @@ bool shard_conversation::is_refusal(std::string_view reply) const {
   constexpr std::array<std::string_view, 6> expected{"-MOVED ", "-LOADING ",     "CLUSTERDOWN ",
                                                      "OOM ",    "non local key", "previous errors"};
   if (!is_unavailable(reply) && reply != cluster::abandoned_script_error &&
-      std::ranges::none_of(expected, [&](std::string_view text) { return reply.find(text) != reply.npos; }))
+      std::ranges::none_of(expected, [&](std::string_view text) { return reply.contains(text); }))
     context.fail(
         fmt::format("a move causes no other error than MOVED: {} got {}", name, to_string(command{reply})));
   return true;

@@ -64,10 +64,6 @@ mistake_operator::mistake_operator(node_cluster& cluster)
   });
 }
 
-bool mistake_operator::has_served(replica_id id, std::size_t program) const {
-  return served_.contains(id) && served_.at(id) == program;
-}
-
 bool mistake_operator::begins_install(replica_id id, std::size_t program) {
   const auto& configuration = cluster_.committed_members().configuration();
   const auto votes = [&](replica_id machine) {
@@ -75,7 +71,9 @@ bool mistake_operator::begins_install(replica_id id, std::size_t program) {
   };
   const auto others = all_but(cluster_.ids(), id);
   const auto has_it = [&](replica_id other) { return cluster_.installed(other) == program; };
-  const auto serves = [&](replica_id other) { return has_served(other, program); };
+  const auto serves = [&](replica_id other) {
+    return served_.contains(other) && served_.at(other) == program;
+  };
   if (has_it(id))
     return true;
   if (std::ranges::none_of(others, [&](replica_id other) { return votes(other) && serves(other); }) &&

@@ -31,7 +31,6 @@ class mistake_operator {
   std::vector<std::string> check_replies() const;
 
  private:
-  bool has_served(replica_id id, std::size_t program) const;
   bool has_majority_run_new_program() const;
   std::vector<replica_id> members_that_are_not(node_phase phase) const;
   bool serves_with(std::size_t program, bool replaces_disks);

@@ -113,17 +113,13 @@ void lease_checker::check_lease(const replica_view& replica) {
   if (until <= replica.now)
     return;
   for (const auto& [other, state] : replicas_)
-    if (other != replica.id)
-      if (const auto other_expiry = lease_expiry(other); other_expiry > replica.now)
+    if (other != replica.id) // its router may believe in a lease for longer than its core
+      if (const auto other_expiry = std::max(state.lease_until, router_expiry_(other));
+          other_expiry > replica.now)
         report_(fmt::format(
             "one lease holder at a time: {} holds a lease of term {} for {} us more, {} for {} us",
             to_string(replica.id), replica.core.term().value, (until - replica.now).count() / 1000,
             to_string(other), (other_expiry - replica.now).count() / 1000));
-}
-
-/// The later of the Raft core's and the router's lease expiry.
-instant lease_checker::lease_expiry(replica_id id) const {
-  return std::max(replicas_.at(id).lease_until, router_expiry_(id));
 }
 
 } // namespace troupe::testkit

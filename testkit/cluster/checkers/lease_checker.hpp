@@ -49,7 +49,6 @@ class lease_checker {
   void check_vote(const replica_view& replica, replica_id candidate, term_number term);
   void check_promise(const replica_view& replica, replica_id candidate, term_number term);
   bool is_transferee(replica_id candidate, term_number term) const;
-  instant lease_expiry(replica_id id) const;
 
   std::map<replica_id, lease_state> replicas_;
   /// The recipients of TimeoutNow, with their campaign term. True once the vote request carries the transfer

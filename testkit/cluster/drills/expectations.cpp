@@ -144,7 +144,7 @@ void runner::execute(const expect_reply_count& step) {
 void runner::execute(const expect_rejection& step) {
   const auto found = rejections_.find(step.replica);
   const auto actual = found == rejections_.end() ? "" : found->second;
-  const bool as_expected = step.text.empty() ? actual.empty() : actual.find(step.text) != actual.npos;
+  const bool as_expected = step.text.empty() ? actual.empty() : actual.contains(step.text);
   const auto show = [](const std::string& text) { return text.empty() ? "nothing" : text; };
   if (!as_expected)
     fail(fmt::format("{} rejects: {}", number_of(step.replica), show(step.text)),

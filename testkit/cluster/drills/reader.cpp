@@ -62,7 +62,7 @@ reader::reader(std::string_view line, source_position where, std::size_t replica
   while (!line.empty() && line.front() != '#') {
     const char ch = line.front();
     std::size_t length = 1;
-    if (space.find(ch) != space.npos) {
+    if (space.contains(ch)) {
       line.remove_prefix(1);
       continue;
     }
@@ -78,7 +78,7 @@ reader::reader(std::string_view line, source_position where, std::size_t replica
       length = static_cast<std::size_t>(std::ranges::find_if_not(line, is_word_char) - line.begin());
     else if (line.starts_with(".."))
       length = 2;
-    else if (punctuation.find(ch) == punctuation.npos)
+    else if (!punctuation.contains(ch))
       throw_error(describe_unexpected(line));
     tokens_.push_back({std::string(line.substr(0, length)), false});
     line.remove_prefix(length);

@@ -203,7 +203,7 @@ void runner::execute(const campaign& step) {
 void runner::execute(const elect& step) {
   message_filter requests;
   for (std::size_t i = 0; i < message_types().size(); ++i)
-    if (message_types()[i].find("vote") != std::string_view::npos)
+    if (message_types()[i].contains("vote"))
       requests.types.push_back(i);
   auto votes = requests;
   requests.from = votes.to = {step.replica};
