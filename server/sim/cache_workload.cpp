@@ -6,8 +6,6 @@
 
 namespace troupe::testkit::chaos {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 constexpr std::string_view get_script = "return redis.call('get', ARGV[1])";

@@ -7,8 +7,6 @@
 
 namespace troupe::testkit::chaos {
 
-using namespace std::chrono_literals;
-
 clock_epoch epoch_of(const server_cluster& cluster) {
   std::uint64_t starts = 0;
   for (const auto id : cluster.ids())

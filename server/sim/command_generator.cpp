@@ -3,7 +3,6 @@
 #include "server/store/dispatch/commands.hpp"
 #include "server/store/rdb/payload.hpp"
 
-#include <algorithm>
 #include <map>
 
 namespace troupe::testkit {

@@ -2,7 +2,6 @@
 
 #include "server/recovery/backup_files.hpp"
 #include "server/recovery/replayed_state.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
 
 #include <fmt/format.h>
 
@@ -12,7 +11,6 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-using namespace std::chrono_literals;
 using recovery::if_incomplete;
 using recovery::stored_log;
 using entry_list = std::vector<raft::entry_ptr>;

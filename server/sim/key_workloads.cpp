@@ -9,8 +9,6 @@
 
 namespace troupe::testkit::chaos {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 constexpr std::string_view ok_reply = "+OK\r\n";

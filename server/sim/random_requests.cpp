@@ -10,15 +10,12 @@
 #include "server/store/rdb/payload.hpp"
 #include "server/store/replicated_settings.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 namespace troupe::testkit::chaos {
 
 namespace {
 
-using namespace std::chrono_literals;
 using command_list = std::vector<const store::command_info*>;
 
 constexpr std::string_view random_write_script =

@@ -12,8 +12,6 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 /// No other workload uses these, so an effect stays visible although its reply is lost.
 constexpr std::string_view marker = "revoked", marked_setting = "tracking-table-max-keys";
 constexpr std::string_view guarantee = "revoked credentials have no effect";

@@ -10,8 +10,6 @@
 
 namespace troupe::testkit::chaos {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 /// Both a key and a message that only aborted scripts produce.

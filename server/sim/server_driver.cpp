@@ -10,8 +10,6 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr std::uint64_t driver_rng_stream = 303;
 constexpr std::uint64_t repair_rng_stream = 304;
 constexpr std::uint64_t small_disk_rng_stream = 353;

@@ -2,7 +2,6 @@
 
 #include "server/router/state_machine.hpp"
 #include "server/sim/redis_client.hpp"
-#include "server/sim/wire.hpp"
 
 #include <fmt/format.h>
 

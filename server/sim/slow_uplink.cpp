@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 namespace troupe::testkit::chaos {
 
 std::vector<std::string> check_slow_uplink(server_cluster& cluster, random_source& rng) {

@@ -3,15 +3,11 @@
 
 #include "server/sim/workloads.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 namespace troupe::testkit::chaos {
 
 namespace {
-
-using namespace std::chrono_literals;
 
 constexpr std::string_view count_key = "count", brief_key = "count: brief";
 

@@ -4,15 +4,11 @@
 
 #include "server/sim/shards/shard_workloads.hpp"
 
-#include "testkit/cluster/chaos/random_values.hpp"
-
 #include <algorithm>
 
 namespace troupe::testkit::chaos {
 
 namespace {
-
-using namespace std::chrono_literals;
 
 // ---- the loss
 

@@ -1,7 +1,6 @@
 #include "server/sim/shards/shard_workloads.hpp"
 
 #include "server/sim/workloads.hpp"
-#include "testkit/cluster/chaos/random_values.hpp"
 
 #include <algorithm>
 #include <array>
@@ -10,7 +9,6 @@ namespace troupe::testkit::chaos {
 
 namespace {
 
-using namespace std::chrono_literals;
 using history::operation_kind;
 
 constexpr duration subtask_poll_interval = 10ms;

@@ -4,13 +4,9 @@
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/cluster/chaos/run_monitor.hpp"
 
-#include <algorithm>
-
 namespace troupe::testkit::chaos {
 
 namespace {
-
-using namespace std::chrono_literals;
 
 constexpr std::uint64_t shard_repair_rng_stream = 407;
 constexpr std::uint64_t shard_operator_rng_stream = 408;

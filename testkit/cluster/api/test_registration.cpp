@@ -8,7 +8,6 @@
 #include "testkit/cluster/simulation/cluster_trace.hpp"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <array>
 #include <cerrno>

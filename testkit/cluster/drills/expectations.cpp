@@ -3,7 +3,6 @@
 #include "testkit/cluster/drills/runner.hpp"
 
 #include <algorithm>
-#include <array>
 #include <fmt/ranges.h>
 
 namespace troupe::testkit::drills {

@@ -4,7 +4,6 @@
 
 #include "actors/trace/decisions.hpp"
 
-#include <algorithm>
 #include <array>
 
 namespace troupe::testkit::drills {

@@ -6,7 +6,6 @@
 #include <array>
 #include <functional>
 #include <set>
-#include <type_traits>
 
 namespace troupe::testkit::drills {
 

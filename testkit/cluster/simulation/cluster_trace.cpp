@@ -4,7 +4,6 @@
 #include "testkit/cluster/api/current_test.hpp"
 #include "testkit/cluster/api/usage_checks.hpp"
 
-#include <algorithm>
 #include <cctype>
 #include <cerrno>
 #include <fcntl.h>

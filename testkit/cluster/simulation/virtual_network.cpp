@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <ranges>
-#include <utility>
 
 namespace troupe::testkit {
 
