@@ -239,9 +239,14 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
     publish_members(); // so that the caller knows whose hashes to expect
     begin_hash(write.id);
   }
-  if (is_own && quorum_.is_all_confirmed() && held_writes_.empty())
+  if (!is_own)
+    return;
+  if (const auto own = std::ranges::lower_bound(awaited_, sequence.number, {}, &awaited_write::number);
+      own != awaited_.end() && own->number == sequence.number)
+    own->index = entry.index;
+  if (quorum_.is_all_confirmed() && held_writes_.empty())
     release_write(executed);
-  else if (is_own)
+  else
     held_writes_.push_back(executed);
 }
 
@@ -269,7 +274,7 @@ void applier::apply_control_entry(const raft::entry& entry) {
 /// The session keeps each reply until a later write acknowledges it, so a snapshot has the missing ones too.
 void applier::answer_executed_writes(std::uint64_t last_number, bool is_disputed) {
   for (; !awaited_.empty() && awaited_.front().number <= last_number; awaited_.pop_front()) {
-    const auto& [number, ticket, waiting] = awaited_.front();
+    const auto& [number, ticket, waiting, index] = awaited_.front();
     const auto* const held = state_->sessions().find_reply({settings_.session, number});
     if (!held)
       return;
@@ -279,7 +284,8 @@ void applier::answer_executed_writes(std::uint64_t last_number, bool is_disputed
       answer(ticket, *waiting,
              {outcome::unknown, with_sentence(reply_is_disputed, state_->unreadable_entry())});
     else
-      answer(ticket, *waiting, *held ? reply{outcome::ok, **held} : reply{outcome::unknown, reply_too_large});
+      answer(ticket, *waiting,
+             *held ? reply{outcome::ok, **held, {}, index.value} : reply{outcome::unknown, reply_too_large});
   }
 }
 
@@ -342,7 +348,7 @@ void applier::run_next_read(instant at) {
       failure = reply_too_large;
     after_call(state_call::read);
     result = failure ? reply{outcome::no_effect, std::move(*failure)}
-                     : reply{outcome::ok, std::move(result.value)};
+                     : reply{outcome::ok, std::move(result.value), {}, progress_.applied().value};
   }
   if (&queue == &reads_ && (!quorum_.is_all_confirmed() || !held_reads_.empty())) {
     held_read_bytes_ += result.value.size();
@@ -379,7 +385,8 @@ void applier::run_task(const submission& request) {
     });
     after_call(state_call::read);
   }
-  const reply result = failure ? reply{outcome::no_effect, std::move(*failure)} : reply{outcome::ok, ""};
+  const reply result = failure ? reply{outcome::no_effect, std::move(*failure)}
+                               : reply{outcome::ok, "", {}, progress_.applied().value};
   record_reply(request.ticket, result);
   request.caller->deliver(result);
 }

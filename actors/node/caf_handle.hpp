@@ -1,6 +1,6 @@
 #pragma once
-// Lets the actors of your own CAF application use a `troupe::node`. It is the only public header that
-// includes CAF. docs/examples/caf_client.cpp shows its use:
+// Lets the actors of your own CAF application use a `troupe::node`. docs/examples/caf_client.cpp shows its
+// use:
 //
 //   const auto handle = troupe::spawn_handle(system, node);
 //   self->request(handle, 15s, troupe::command{"GET", "key"}).then([](const troupe::reply& result) { ... });
@@ -11,6 +11,8 @@
 #include <caf/allowed_unsafe_message_type.hpp>
 #include <caf/type_id.hpp>
 #include <caf/typed_actor.hpp>
+
+#include <tuple>
 
 #if !__has_include(<caf/anon_mail.hpp>) // CAF 0.17
 #include <caf/meta/load_callback.hpp>
@@ -80,6 +82,11 @@ using node_admin_handle =
                         caf_request<node_call::remove_member, reply>,
                         caf_request<node_call::compare_states, state_comparison>>;
 
+/// Carries a handle through the test kit's headers, which do not include CAF.
+struct node_access {
+  node_admin_handle handle;
+};
+
 /// Spawns an actor in your system that submits commands to the node, in the order in which it gets them. It
 /// ends when no handle to it is left, and no request is pending. If it is told to exit, it answers the
 /// pending requests at once with `unknown`. It may outlive the node, and then answers with `no_effect`.
@@ -126,10 +133,12 @@ auto inspect(Inspector& inspector, command& cmd) {
 
 template <class Inspector>
 auto inspect(Inspector& inspector, reply& result) {
+  using fields = std::tuple<std::uint8_t, std::string, std::string, std::uint64_t>;
   return inspect_as(inspector, "troupe::reply",
-                    std::pair(static_cast<std::uint8_t>(result.outcome), result.value),
-                    [&](std::pair<std::uint8_t, std::string>& wire) {
-                      result = {static_cast<outcome>(wire.first), std::move(wire.second)};
+                    fields(static_cast<std::uint8_t>(result.outcome), result.value, result.mid, result.index),
+                    [&](fields& wire) {
+                      auto& [code, value, mid, index] = wire;
+                      result = {static_cast<outcome>(code), std::move(value), std::move(mid), index};
                       return result.outcome <= outcome::unknown;
                     });
 }

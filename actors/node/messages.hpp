@@ -125,6 +125,7 @@ struct awaited_write {
   std::uint64_t number = 0;
   request_ticket ticket = 0;
   caller_ptr caller; ///< null for an administrative operation
+  log_index index{}; ///< of its entry, once the applier has executed that
 };
 
 /// Committed entries, and this node's writes that have been numbered since the last such message.

@@ -93,6 +93,7 @@ void node_runtime::check_every_second() {
 void node_runtime::accept(submission& request) {
   request.ticket = ++last_ticket_;
   request.id = make_request_id(self_, setup_.session, request.ticket);
+  request.caller->mid = request.id.mid;
   request.deadline = request.submitted_at + setup_.timeout;
   if (calls_.size() >= prune_at_) {
     std::erase_if(calls_, [](const accepted_call& call) { return call.caller->is_claimed(); });

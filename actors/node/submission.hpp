@@ -33,6 +33,8 @@ class caller {
       deliver(std::move(result));
   }
 
+  std::string mid; ///< of the request, once a `node_runtime` has accepted it; `deliver` adds it to the reply
+
  private:
   std::atomic<bool> is_claimed_ = false;
 };

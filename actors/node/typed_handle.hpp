@@ -35,8 +35,8 @@ typed_admin_handle<State> spawn_admin_handle(caf::actor_system& system, const ty
 }
 
 /// A request that has been sent. Call one of its functions at once. The callback gets a
-/// `result_of<State, Command>`, once, and may be move-only. An error of CAF, such as a timeout or a lost
-/// connection, becomes a `failure`.
+/// `result_of<State, Command>`, once, and optionally the `const reply&`. It may be move-only. An error of
+/// CAF, such as a timeout or a lost connection, becomes a `failure`.
 template <class State, class Command, class Response>
 class [[nodiscard]] typed_request {
  public:
@@ -67,12 +67,12 @@ class [[nodiscard]] typed_request {
   auto handlers(Callback on_result) {
     const auto shared = std::make_shared<Callback>(std::move(on_result)); // CAF 0.17 copies its handlers
     static constexpr auto if_lost = typed::has_apply<State, Command> ? outcome::unknown : outcome::no_effect;
-    return std::tuple([shared, sent = sent_](
-                          const reply& received) { (*shared)(decode_reply<State, Command>(sent, received)); },
-                      [shared](caf::error& error) {
-                        (*shared)(result_of<State, Command>(std::unexpect, if_lost,
-                                                            "CAF has no reply: " + to_string(error)));
-                      });
+    const auto on_reply = [shared, sent = sent_](const reply& received) {
+      typed::deliver<State, Command>(*shared, sent, received);
+    };
+    return std::tuple(on_reply, [on_reply](caf::error& error) {
+      on_reply({if_lost, "CAF has no reply: " + to_string(error)});
+    });
   }
 
   command sent_;

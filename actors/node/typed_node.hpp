@@ -25,7 +25,9 @@ class typed_node : public node {
 
   /// Like `node::submit`. The outcome is `no_effect` too if the command needs a version that the cluster has
   /// not reached.
-  /// @param on_result  gets a `result_of<State, Command>`, once. It may be move-only
+  /// @param on_result  gets a `result_of<State, Command>`, once, and optionally the `const reply&` with its
+  /// MID
+  ///   and its index. It may be move-only
   template <class Command, class Callback>
   requires(!std::is_same_v<Callback, freshness>) void submit(const Command& cmd, Callback on_result) {
     const auto sent = encode_command<State>(cmd);
@@ -58,13 +60,8 @@ class typed_node : public node {
  private:
   template <class Command, class Callback>
   static auto typed_callback(const command& sent, Callback on_result) {
-    static_assert(
-        std::is_invocable_v<Callback&, result_of<State, Command>>,
-        "troupe: the callback must take a troupe::result_of<State, Command>, which is a std::expected "
-        "of the reply and a troupe::failure");
     return [sent, on_result = std::move(on_result)](const reply& received) mutable {
-      if constexpr (std::is_invocable_v<Callback&, result_of<State, Command>>)
-        on_result(decode_reply<State, Command>(sent, received));
+      typed::deliver<State, Command>(on_result, sent, received);
     };
   }
 

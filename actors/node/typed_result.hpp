@@ -64,6 +64,26 @@ struct typed_loaded_state : loaded_state {
 
 namespace typed {
 
+/// A callback takes the result of a command, and optionally the `reply`, which has its MID and its index.
+template <class Callback, class State, class Command>
+concept result_callback =
+    std::is_invocable_v<Callback&, result_of<State, Command>> || std::is_invocable_v < Callback&,
+        result_of<State, Command>,
+const reply& > ;
+
+/// Calls a `result_callback`.
+template <class State, class Command, class Callback>
+void deliver(Callback& on_result, const command& sent, const reply& received) {
+  static_assert(
+      result_callback<Callback, State, Command>,
+      "troupe: the callback must take a troupe::result_of<State, Command>, which is a std::expected "
+      "of the reply and a troupe::failure");
+  if constexpr (std::is_invocable_v<Callback&, result_of<State, Command>>)
+    on_result(troupe::decode_reply<State, Command>(sent, received));
+  else if constexpr (result_callback<Callback, State, Command>)
+    on_result(troupe::decode_reply<State, Command>(sent, received), received);
+}
+
 /// Completes the options of a node or a cluster for a struct.
 /// @throws std::invalid_argument if `make_state` creates another state machine
 template <class State, class Options>

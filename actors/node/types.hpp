@@ -27,6 +27,11 @@ constexpr std::string_view to_string(outcome result) {
 struct reply {
   troupe::outcome outcome = outcome::unknown;
   std::string value; ///< with `ok`, the state machine's reply; otherwise one sentence that says why not
+  /// The message id under which a trace shows the request. Empty if the node has refused it at once.
+  std::string mid{};
+  /// With `ok`, the log index of a write, or that of the last entry that a read or `with_state` has seen.
+  /// Otherwise 0, and also for a write whose reply this node has taken from the leader's snapshot.
+  std::uint64_t index = 0;
 };
 
 enum class node_phase {

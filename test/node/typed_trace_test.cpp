@@ -27,4 +27,33 @@ TEST_CASE_FIXTURE(test::node_fixture, "typed node: its trace has fields by name,
   CHECK(!text.contains("xf7"));
 }
 
+TEST_CASE_FIXTURE(test::node_fixture, "typed node: a reply has its index, and the MID that the trace shows") {
+  make_state = {};
+  adjust = [this](node_options& options) { options.trace = directory / ("trace-" + options.name); };
+  std::vector<std::pair<std::string, std::string>> mids;
+  {
+    std::vector<std::unique_ptr<typed_node<shop_v1::shop>>> members;
+    for (std::size_t n = 0; n < size; ++n)
+      members.push_back(std::make_unique<typed_node<shop_v1::shop>>(options_of(n)));
+    std::uint64_t last_write = 0;
+    for (std::size_t n = 0; n < size; ++n) {
+      const auto reply_to = [&](const auto& cmd) {
+        std::promise<reply> promise;
+        auto future = promise.get_future();
+        members[n]->submit(cmd, [promise = std::move(promise)](const auto&, const reply& whole) mutable {
+          promise.set_value(whole);
+        });
+        return future.get();
+      };
+      const auto written = reply_to(shop_v1::stock{"tea", 1}), read = reply_to(shop_v1::look{"tea"});
+      CHECK(written.index > std::exchange(last_write, written.index));
+      CHECK(read.index >= written.index);
+      CHECK(read.mid != written.mid);
+      mids.append_range(std::array{std::pair(name_of(n), written.mid), std::pair(name_of(n), read.mid)});
+    }
+  }
+  for (const auto& [name, mid] : mids)
+    CHECK(test::file_contents(directory / ("trace-" + name)).contains(R"("MID":")" + mid + '"'));
+}
+
 } // namespace typed_node_traces

@@ -111,7 +111,7 @@ TEST_CASE_FIXTURE(queue_nodes, "node upgrade: two voters whose programs differ g
 
 TEST_CASE_FIXTURE(queue_nodes, "node: the control characters of an exception stay text in the status") {
   members = 1;
-  const auto [answer, text] = run(0, original).submit({"THROW", "one\n\x1b[31mtwo"}).get();
+  const auto text = run(0, original).submit({"THROW", "one\n\x1b[31mtwo"}).get().value;
   for (const auto& shown : {text, nodes[0]->status().problem})
     CHECK(shown.c_str() == Contains(R"(one\n\x1b[31mtwo)"));
 }

@@ -43,6 +43,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
 
   void deliver(reply result) override {
     result_ = std::move(result);
+    result_.mid = std::move(mid);
     if (on_reply) {
       owner_.waiting_reply_bytes_ += result_.value.size();
       owner_.callbacks_.post([self = shared_from_this()] {
