@@ -10,7 +10,7 @@ troupe_library(troupe_node_runtime INSTALL PRECOMPILE caf
           router/forwarder.cpp router/read_tracker.cpp router/write_window.cpp
           supervisor/admin_requests.cpp supervisor/admission.cpp supervisor/health_monitor.cpp supervisor/log_clock.cpp
           supervisor/snapshot_requests.cpp supervisor/status_keeper.cpp supervisor/transfer_requests.cpp
-          supervisor/upgrade_planner.cpp
+          supervisor/upgrade_planner.cpp node_proxy.cpp
   PUBLIC troupe_actors troupe_cluster_protocol)
 
 if(TARGET troupe_network)

@@ -247,7 +247,7 @@ class node {
   std::function<void(command, std::move_only_function<void(reply)>)> submitter() const;
 
  private:
-  friend class node_proxy;
+  friend struct node_internals;
   class process;
   std::shared_ptr<process> process_;
 };

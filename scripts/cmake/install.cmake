@@ -7,14 +7,14 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME troupe-dev)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 set(programs troupe-check troupe-replica troupe-sim troupe-trace)
 # The headers that docs/node.md, docs/library.md and docs/histories.md name.
-set(headers state_machine.hpp testkit.hpp doctest.hpp
+set(headers state_machine.hpp testkit.hpp doctest.hpp caf.hpp
     testkit/check/history/linearizable.hpp testkit/check/history/read.hpp testkit/check/history/write.hpp)
 set(unstable_headers testkit/cluster/replica/course_cluster.hpp testkit/cluster/node/node_cluster.hpp
     actors/replica.hpp actors/disk/memory_storage.hpp)
 set(troupe_has_node OFF)
 if(TARGET troupe_node)
   set(troupe_has_node ON)
-  list(APPEND headers node.hpp caf.hpp)
+  list(APPEND headers node.hpp)
 endif()
 if(TROUPE_BUILD_SERVER)
   list(APPEND programs troupe-admin troupe-server troupe-server-tools)

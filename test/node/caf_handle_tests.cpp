@@ -1,6 +1,7 @@
 // The actors of an application use real nodes. These tests are a program of their own, because TSan cannot
 // follow ordinary actors of the packaged CAF.
 
+#include "actors/node/caf_fields.hpp"
 #include "actors/node/typed_handle.hpp"
 #include "test/node/node_fixture.hpp"
 #include "test/support/typed_shop.hpp"
@@ -13,6 +14,19 @@
 #include <caf/typed_event_based_actor.hpp>
 
 namespace troupe::test::caf_handle_test {
+
+/// Its own `inspect` takes precedence over its list of fields.
+struct with_inspect {
+  std::int32_t number = 0;
+  TROUPE_FIELDS("with_inspect", number);
+};
+template <class Inspector>
+auto inspect(Inspector& inspector, with_inspect& value) {
+  return inspect_as(inspector, "with_inspect", value.number, [&](std::int32_t wire) {
+    value.number = wire;
+    return true;
+  });
+}
 
 struct actor_fixture {
   template <class Handle, class... Message>
@@ -192,9 +206,18 @@ TEST_CASE_FIXTURE(actor_fixture, "CAF serializes any command and reply, and refu
     CHECK(result == original);
   }
   reply result;
-  CHECK(copy(reply{outcome::no_effect, binary}, result));
+  CHECK(copy(reply{outcome::no_effect, binary, "m-1", 7}, result));
+  CHECK(result.mid == "m-1");
+  CHECK(result.index == 7);
   CHECK(node_fixture::text_of(result) == "no_effect: " + binary);
   CHECK_FALSE(copy(reply{static_cast<outcome>(3), ""}, result));
+
+  shop_v1::stock without_inspect{"tea", 2};
+  CHECK(caf::deep_to_string(without_inspect) == R"(stock{item: "tea", count: 2})");
+  CHECK_FALSE(copy(without_inspect, without_inspect));
+  with_inspect own{5}, copied;
+  CHECK(copy(own, copied));
+  CHECK(copied.number == 5);
 }
 
 } // namespace troupe::test::caf_handle_test

@@ -10,6 +10,7 @@
 #include "actors/disk/background_storage.hpp"
 #include "actors/net/actor_thread.hpp"
 #include "actors/node/node.hpp"
+#include "actors/node/node_calls.hpp"
 #include "actors/node/node_runtime.hpp"
 #include "actors/node/process/backup_file.hpp"
 #include "actors/node/process/callback_thread.hpp"
@@ -24,7 +25,9 @@
 namespace troupe {
 
 /// It outlives its `node` while a `submitter` refers to it, but has released all its resources by then.
-class node::process final : actors::node_host, public std::enable_shared_from_this<process> {
+class node::process final : actors::node_host,
+                            public actors::node_calls,
+                            public std::enable_shared_from_this<process> {
  public:
   explicit process(node_options options)
       : options_(std::move(options)), checked_(actors::check_options(options_)),
@@ -39,22 +42,18 @@ class node::process final : actors::node_host, public std::enable_shared_from_th
   void submit(command cmd, freshness wanted, std::move_only_function<void(reply)>&& on_reply);
   std::future<reply> submit(command cmd, freshness wanted);
 
-  /// Gets the result of a call, once, on whichever thread has it. It must not block, or run the user's code.
-  template <class Result = reply>
-  using completion = std::function<void(Result)>;
-  void submit_for_actor(command cmd, freshness wanted, completion<> done);
-  void remove_member(std::string_view name, completion<> done);
-  void compare_states(completion<state_comparison> done);
-  void transfer_leadership(std::string_view to, completion<> done);
-  void with_state(state_function function, freshness wanted, completion<> done);
-  void backup(const std::filesystem::path& file, completion<> done);
-  void snapshot(completion<> done);
-  /// Calls `notify` whenever the status may have changed, until it returns false. It must not block either.
-  void watch_status(std::function<bool()> notify);
+  void submit_for_actor(command cmd, freshness wanted, completion<> done) override;
+  void remove_member(std::string_view name, completion<> done) override;
+  void compare_states(completion<state_comparison> done) override;
+  void transfer_leadership(std::string_view to, completion<> done) override;
+  void with_state(state_function function, freshness wanted, completion<> done) override;
+  void backup(const std::filesystem::path& file, completion<> done) override;
+  void snapshot(completion<> done) override;
+  void watch_status(std::function<bool()> notify) override;
+  node_status status() override;
 
   void save_trace(const std::filesystem::path& file);
   bool wait_until_ready(std::chrono::milliseconds timeout);
-  node_status status();
 
  private:
   class call;
