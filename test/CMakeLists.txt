@@ -57,6 +57,14 @@ troupe_test(test_programs IO_BOUND
        user_tests held_clock recorded_sim)
 troupe_test_sources(test_programs all app/*_test.cpp support/replica_processes.cpp)
 
+# A user's actors in a cluster. Like a user's test, it sees none of Troupe's own settings for CAF.
+troupe_test(test_application UNIT LIBRARIES troupe_testkit)
+troupe_test_sources(test_application all testkit/application/*_test.cpp)
+# To spawn a function without arguments, CAF 0.17 dereferences a null pointer to an empty tuple.
+target_compile_definitions(test_application_all PRIVATE _GLIBCXX_NO_ASSERTIONS)
+target_compile_options(test_application_all PRIVATE -fno-sanitize=null)
+set_target_properties(test_application_all PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+
 # troupe_test_helper(<name> <source> <library>...): a program that takes longer to optimize than to run.
 function(troupe_test_helper name source)
   add_executable(${name} ${source})

@@ -2,6 +2,7 @@
 // How Troupe finds the fields of a struct and the enumerators of an enum: in their lists, or by reflection.
 
 #include "troupe/protocol/fields.hpp"
+#include "troupe/protocol/typed/local.hpp"
 #include "troupe/protocol/types.hpp"
 
 #include <chrono>
@@ -37,19 +38,6 @@
   TROUPE_RESCAN(TROUPE_RESCAN(TROUPE_RESCAN(TROUPE_FOR_EACH(macro, __VA_ARGS__))))
 
 namespace troupe {
-
-/// A member of the state that is not replicated, such as the watchers of one node. It begins as `T{}`, and a
-/// snapshot leaves it alone. It can be changed through a `const` state, as in `with_state`. No reply, and
-/// nothing else in the state, may depend on it.
-template <class T>
-class local {
- public:
-  T& operator*() const { return value_; }
-  T* operator->() const { return &value_; }
-
- private:
-  mutable T value_{};
-};
 
 /// Specialize this to teach Troupe a type, by way of one that it can store:
 ///

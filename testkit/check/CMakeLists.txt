@@ -22,6 +22,7 @@ troupe_library(troupe_history INSTALL
     replay/machine_checker.cpp
     replay/replay.cpp
     replay/upgrade_checker.cpp
+    replay/step_checker.cpp
   PUBLIC troupe_protocol
   PRIVATE troupe_json troupe_rapidjson)
 

@@ -56,6 +56,14 @@ troupe_library(troupe_testkit INSTALL PRECOMPILE caf
     chaos/troubled_member.cpp
     chaos/upgrades.cpp
     chaos/mistakes.cpp
+    chaos/action_clients.cpp
+    chaos/reply_counts.cpp
+    api/actor_functions.cpp
+    application/actor_mail.cpp
+    application/actor_scheduler.cpp
+    application/actor_trace.cpp
+    application/caf_hooks.cpp
+    node/simulated_application.cpp
   PUBLIC troupe_course troupe_history troupe_node_runtime troupe_raft_invariants)
 target_compile_definitions(troupe_testkit PRIVATE TROUPE_VERSION="${troupe_version}")
 

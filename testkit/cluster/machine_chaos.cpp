@@ -21,6 +21,7 @@ namespace {
 /// Distinct from the streams of the schedule.
 constexpr std::uint64_t command_rng_stream = 208;
 constexpr std::uint64_t log_clock_rng_stream = 209;
+constexpr std::uint64_t action_rng_stream = 210;
 /// With a previous program, one run in so many still founds its cluster with the new one.
 constexpr std::uint64_t fresh_start_interval = 8;
 constexpr std::size_t max_shrink_reruns = 500;
@@ -56,11 +57,27 @@ void add_log_clock_steps(chaos::node_schedule& plan) {
   std::ranges::stable_sort(plan.faults, {}, &chaos::node_fault::at);
 }
 
+/// Turns requests into actions, which have no command, and each of which goes to one node.
+void add_actions(const chaos_options& options, chaos::node_schedule& plan) {
+  using namespace std::chrono_literals;
+  random_source rng(plan.seed, action_rng_stream);
+  plan.setup.on_start = options.on_start;
+  plan.setup.max_actor_delay = chaos::one_of<duration>(rng, {0ms, 100us, 5ms, 50ms});
+  plan.action = options.action;
+  plan.final_check = options.final_check;
+  for (auto& request : plan.requests)
+    if (options.action && (!options.make_command || rng.bernoulli(0.5))) {
+      request.command = {};
+      request.to = {static_cast<std::uint16_t>(rng.below(plan.setup.replicas))};
+    }
+}
+
 /// The node's schedule for this seed, with another state machine and other commands.
 chaos::node_schedule make_schedule(const chaos_options& options, std::uint64_t seed) {
   auto plan = chaos::generate_node_schedule(seed, {}, false);
   plan.setup.make_state = options.make_state;
   plan.setup.invariant = options.invariant;
+  plan.setup.check = options.check;
   plan.has_custom_state = true;
   // The state may have any size. In the schedule's tiny chunks, a large one would look like a stall.
   plan.setup.router.snapshot_chunk_bytes = actors::router_options{}.snapshot_chunk_bytes;
@@ -72,8 +89,13 @@ chaos::node_schedule make_schedule(const chaos_options& options, std::uint64_t s
   add_log_clock_steps(plan);
   random_source rng(seed, command_rng_stream);
   auto make_command = options.make_command; // NOLINT(performance-unnecessary-copy-initialization): has state
+  if (options.on_start || options.action || options.final_check)
+    add_actions(options, plan);
   for (auto& request : plan.requests)
-    request.command = make_command(rng);
+    if (!request.command.empty()) {
+      request.command = make_command(rng);
+      check_usage(!request.command.empty(), "a command must have a name", "option make_command");
+    }
   return plan;
 }
 
@@ -112,7 +134,7 @@ chaos::node_schedule as_sequence(chaos::node_schedule plan) {
   duration previous{0};
   for (auto& request : plan.requests) {
     previous = request.at = std::max(request.at, previous + gap);
-    request.to = no_replica;
+    request.to = request.command.empty() ? replica_id{0} : no_replica;
   }
   plan.fault_phase = std::max(plan.fault_phase, previous + gap);
   return plan;
@@ -139,25 +161,35 @@ chaos::run_result run_trial(const trial& run, const std::string& path = {}) {
   return result;
 }
 
+/// An action is known by what it sends, which takes another run to find out.
+std::map<std::size_t, std::string> describe_actions(trial run) {
+  run.plan.describes_actions = true;
+  return run.plan.action ? run_trial(run).first_messages : std::map<std::size_t, std::string>();
+}
+
 chaos_failure make_failure(const trial& run, const chaos::run_result& result, const std::string& path) {
   const auto plan = schedule_of(run);
   const auto violation = printable(result.violations.front(), result.violations.front().size());
+  auto first_messages = describe_actions(run);
   auto report = fmt::format("{}\n", violation);
   for (const auto& fault : plan.faults)
     report += fmt::format("  {}\n", chaos::describe(fault));
   for (const auto& request : plan.requests) {
     const bool is_abridged_already = typed::print(request.command).has_value();
-    report +=
-        fmt::format("  {}\n", printable(chaos::describe_request(plan, request),
-                                        is_abridged_already ? std::string::npos : max_report_line_bytes));
+    const auto& sent = first_messages[request.number];
+    report += fmt::format("  {}{}{}\n",
+                          printable(chaos::describe_request(plan, request),
+                                    is_abridged_already ? std::string::npos : max_report_line_bytes),
+                          sent.empty() ? "" : ", and first sends ", sent);
   }
   report += fmt::format("{}\n{}", describe_trace(path), describe_replay(run));
   return {plan.seed, run.keep(), violation, std::move(report), path};
 }
 
-/// Everything else in a run is deterministic, so only the state machine can change its result.
+/// Everything else in a run is deterministic, so only the user's code can change its result.
 void blame_nondeterminism(const trial& run, chaos::run_result& failed) {
-  constexpr std::string_view invariant = "deterministic state machine";
+  const std::string_view invariant =
+      run.plan.has_own_actors() ? "deterministic actors and state machine" : "deterministic state machine";
   for (std::size_t i = 0; i < confirming_reruns && failed.violated_invariant() != invariant; ++i)
     if (const auto again = run_trial(run);
         again.hash != failed.hash || again.violated_invariant() != failed.violated_invariant())
@@ -166,7 +198,7 @@ void blame_nondeterminism(const trial& run, chaos::run_result& failed) {
                       failed.violations.front());
 }
 
-struct failed_trial {
+struct finished_trial {
   trial run;
   chaos::run_result result;
   std::string trace_path{}; ///< only before shrinking
@@ -174,7 +206,7 @@ struct failed_trial {
 
 /// Keeps the result of the last rerun that failed, because a state machine that is not deterministic might
 /// pass if it ran once more.
-failed_trial shrink_trial(failed_trial failed) {
+finished_trial shrink_trial(finished_trial failed) {
   const auto invariant = failed.result.violated_invariant();
   const auto rerun = [&](const chaos::selection& smaller) {
     auto result = run_trial({chaos::keep(failed.run.plan, smaller), failed.run.is_sequence});
@@ -193,7 +225,7 @@ failed_trial shrink_trial(failed_trial failed) {
 }
 
 /// Shrinks the commands that the run has executed, if they fail in the same way as a sequence.
-std::optional<failed_trial> shrink_as_sequence(const failed_trial& failed) {
+std::optional<finished_trial> shrink_as_sequence(const finished_trial& failed) {
   auto sequence = select_sequence(failed.run.plan, failed.result.execution_order);
   auto result = run_trial(sequence);
   if (result.violated_invariant() != failed.result.violated_invariant())
@@ -204,7 +236,7 @@ std::optional<failed_trial> shrink_as_sequence(const failed_trial& failed) {
 /// In a cluster, removing a request or a fault changes which of the others commit, and in which order. A bug
 /// in the state machine's logic therefore often shrinks further as a sequence. The whole run is tried too,
 /// because the cluster's shrinking may have removed commands that the shortest sequence needs.
-chaos_failure shrink_failure(const failed_trial& failed) {
+chaos_failure shrink_failure(const finished_trial& failed) {
   auto best = shrink_trial(failed);
   for (const auto& sequence : std::array{shrink_as_sequence(best), shrink_as_sequence(failed)})
     if (sequence && sequence->run.size() < best.run.size())
@@ -219,31 +251,43 @@ chaos_failure shrink_failure(const failed_trial& failed) {
 } // namespace
 
 std::optional<chaos_failure> run_chaos(const chaos_options& options) {
-  check_usage(options.make_state && options.make_command, "make_state and make_command must be set");
+  check_usage(options.make_state && (options.make_command || options.action),
+              "make_state and make_command must be set, unless an action takes the place of the latter");
   check_usage(options.runs > 0, "runs is 0, so nothing would be tested");
   check_usage(!options.make_previous_state || options.previous_version <= options.version,
               "previous_version is higher than version");
   const bool is_replay = !options.keep.empty();
-  const auto run_seed = [&,
-                         adopt_test = share_current_test()](std::size_t run) -> std::optional<failed_trial> {
+  const auto run_seed = [&, adopt_test = share_current_test()](std::size_t run) {
     adopt_test();
     auto plan = make_schedule(options, options.seed + run);
     auto chosen = is_replay ? apply_keep(std::move(plan), options.keep) : trial{std::move(plan)};
     auto path = create_trace_in_directory(chosen.plan.seed);
+    chosen.plan.counts_replies = options.on_summary != nullptr;
     auto result = run_trial(chosen, path);
-    if (result.passed())
-      return std::nullopt;
-    return failed_trial{std::move(chosen), std::move(result), std::move(path)};
+    chosen.plan.counts_replies = false;
+    return finished_trial{std::move(chosen), std::move(result), std::move(path)};
   };
-  std::optional<failed_trial> failed;
+  std::optional<finished_trial> failed;
+  chaos::reply_counts replies;
+  std::size_t completed = 0;
   run_in_order(is_replay ? 1 : options.runs, options.jobs == 0 ? core_count() : options.jobs, run_seed,
-               [&](std::optional<failed_trial> next) {
-                 failed = std::move(next);
+               [&](finished_trial next) {
+                 chaos::add_counts(replies, next.result.replies);
+                 completed += next.result.completed;
+                 if (!next.result.passed())
+                   failed = std::move(next);
                  return !failed;
                });
-  if (!failed)
-    return std::nullopt;
-  return is_replay ? make_failure(failed->run, failed->result, failed->trace_path) : shrink_failure(*failed);
+  if (options.on_summary)
+    options.on_summary(chaos::describe(replies));
+  if (failed)
+    return is_replay ? make_failure(failed->run, failed->result, failed->trace_path)
+                     : shrink_failure(*failed);
+  if (options.action && !is_replay && completed == 0) {
+    const std::string violation = "there is something to verify: no action has had a command executed";
+    return chaos_failure{options.seed, "", violation, violation};
+  }
+  return std::nullopt;
 }
 
 } // namespace troupe::testkit

@@ -13,6 +13,7 @@
 #include "troupe/protocol/command.hpp"
 #include "troupe/protocol/random_source.hpp"
 #include "troupe/protocol/small_state_machine.hpp"
+#include "troupe/testkit/cluster/api/actor_functions.hpp"
 #include "troupe/testkit/cluster/api/state_invariant.hpp"
 #include "troupe/testkit/cluster/api/usage_error.hpp"
 
@@ -29,7 +30,14 @@ struct chaos_options {
   state_machine_factory make_state;
   /// Returns a read or a write. For a seed to replay, it must use no other source of randomness. Each run
   /// calls a copy of it, so it may keep state in variables that it has captured by value.
-  std::function<command(random_source&)> make_command;
+  std::function<command(random_source&)> make_command{};
+  /// These three are optional, and run your own CAF actors. Each run calls copies of them. With `action`,
+  /// `make_command` is optional too; with both, each gets half of the requests.
+  start_function on_start{};
+  action_function action{};
+  /// Runs when the faults have healed, the actions have their responses, and two more seconds have passed. It
+  /// has ended when it waits for no response and no timer.
+  final_check_function final_check{};
   std::uint64_t seed = 1; ///< of the first run; incremented for each further run
   std::size_t runs = 100;
   /// Runs only these faults and requests of `seed`, once and without shrinking; see `chaos_failure::keep`.
@@ -37,6 +45,7 @@ struct chaos_options {
   /// Optional. A run that breaks it fails with the violation "custom invariant", and is shrunk like any
   /// other.
   state_invariant invariant{};
+  step_check check{};        ///< likewise, with the violation "custom check"
   std::uint32_t version = 1; ///< of `make_state`; see `node_options`
   /// Optional. Most runs then begin with this program, and upgrade and downgrade nodes among their faults.
   state_machine_factory make_previous_state{};
@@ -44,6 +53,8 @@ struct chaos_options {
   /// The number of runs at a time; 0: one for each core. The result is the same. With more than 1, all the
   /// functions above and the state machines run on several threads, so they must share no variable.
   std::size_t jobs = 1;
+  /// Optional. At the end, it gets a line for each command, which says how often that has had which reply.
+  std::function<void(const std::string&)> on_summary{};
 };
 
 /// A run that has failed.
@@ -59,7 +70,8 @@ struct chaos_failure {
 };
 
 /// Runs the state machine in random clusters of nodes, under random faults. Stops at the first run that
-/// fails, and shrinks it. Returns nullopt if all runs pass. Exceptions from the two functions propagate. If
+/// fails, and shrinks it. Returns nullopt if all runs pass. Exceptions from `make_state` and `make_command`
+/// propagate. It is a failure too if the actions of all runs have had no command executed. If
 /// `TROUPE_TRACE_DIR` is set, each run leaves a trace there, and so does the shrunk one.
 /// @throws usage_error if a function is missing, `runs` is 0, a version is invalid, `keep` is malformed, or
 /// `test_cluster::submit`

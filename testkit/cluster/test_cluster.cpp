@@ -2,7 +2,7 @@
 
 #include "testkit/cluster/test_cluster.hpp"
 
-#include "testkit/cluster/node/node_cluster.hpp"
+#include "testkit/cluster/node/simulated_application.hpp"
 #include "testkit/cluster/replica/course_cluster.hpp"
 
 #include <algorithm>
@@ -38,9 +38,9 @@ bool has_had_no_time(test_cluster& cluster) {
 
 std::optional<reply> reply_of(const tracked_request& request) {
   if (request.reply)
-    return reply{outcome::ok, request.reply->value.value_or("")};
+    return reply{outcome::ok, request.reply->value.value_or(""), request.mid, request.reply->index};
   if (request.outcome)
-    return reply{*request.outcome, request.problem};
+    return reply{*request.outcome, request.problem, request.mid};
   return std::nullopt;
 }
 
@@ -133,6 +133,13 @@ loaded_state test_cluster::load_backup(const std::string& file) const {
 }
 void test_cluster::on_status(std::function<void(replica_id, const node_status&)> callback) {
   cluster_->nodes("a status").on_status(std::move(callback));
+}
+
+caf::actor_system& test_cluster::actor_system() {
+  return cluster_->nodes("actors of your own").own_actors().scheduler().system();
+}
+const entry_point& test_cluster::entry_of(replica_id id) {
+  return cluster_->nodes("actors of your own", "gateway").own_actors().entry_of(id);
 }
 
 node_status test_cluster::status(replica_id id) const { return cluster_->nodes("a status").status(id); }

@@ -15,6 +15,7 @@
 #include "troupe/protocol/raft/options.hpp"
 #include "troupe/protocol/small_state_machine.hpp"
 #include "troupe/testkit/check/history/history.hpp"
+#include "troupe/testkit/cluster/api/actor_functions.hpp"
 #include "troupe/testkit/cluster/api/state_invariant.hpp"
 #include "troupe/testkit/cluster/cluster_controls.hpp"
 
@@ -81,6 +82,7 @@ struct cluster_options {
   std::string trace_file{};
   /// Optional; `verify` checks it. It gets only state machines of the class that `make_state` creates.
   state_invariant invariant{};
+  step_check check{}; ///< likewise
   /// Only for nodes; see `node_options`.
   duration timeout = std::chrono::seconds(10);
   duration max_call_time = std::chrono::seconds(10);
@@ -89,6 +91,7 @@ struct cluster_options {
   /// million.
   std::shared_ptr<loaded_state> restored{};
   std::uint32_t version = 1; ///< only for nodes; see `node_options`
+  start_function on_start{}; ///< only for nodes: spawns your own actors at each start of a node
 };
 
 /// When the client of a course replica repeats a request. Replicas apply it only once, unless so many writes
@@ -105,6 +108,7 @@ struct retry_policy {
 struct ok_reply {
   replica_id src;                   ///< the replica that sent it, or the node at which it was submitted
   std::optional<std::string> value; ///< the state machine's reply; `course_json` may omit it
+  std::uint64_t index = 0;          ///< only from nodes; see `reply`
 };
 
 /// A client request and the replies it has received.
@@ -232,6 +236,18 @@ class test_cluster : public cluster_controls {
   /// that is paused calls it later, and one that has crashed no more.
   void on_status(std::function<void(replica_id, const node_status&)> callback);
 
+  // ---- your own CAF actors; see docs/actors.md. These throw for course replicas.
+
+  /// Returns the system in which they run, on virtual time, while the cluster runs. What the test spawns
+  /// there is a client, which no fault touches. All actors end with the cluster.
+  caf::actor_system& actor_system();
+  /// Returns what `on_start` has returned at the node's latest start, or that node's handle if `Gateway` is a
+  /// type for one. Throws if it is neither.
+  template <class Gateway>
+  Gateway gateway(replica_id id) {
+    return entry_of(id).as<Gateway>();
+  }
+
   // ---- inspection
 
   /// Returns what `node::status` would, also why a node has stopped itself. Throws for course replicas.
@@ -263,6 +279,8 @@ class test_cluster : public cluster_controls {
 
  private:
   friend client_cluster& clients_of(test_cluster& cluster);
+
+  const entry_point& entry_of(replica_id id);
 
   std::unique_ptr<client_cluster> cluster_;
 };

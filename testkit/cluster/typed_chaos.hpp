@@ -15,18 +15,23 @@ template <class State>
 struct typed_chaos_options {
   /// Must create a `typed_machine<State>`.
   state_machine_factory make_state{};
-  /// The default is `random_command<State>`.
+  /// Without an `action`, the default is `random_command<State>`.
   std::function<any_command<State>(random_source&)> make_command{};
+  start_function on_start{};
+  action_function action{};
+  final_check_function final_check{};
   std::uint64_t seed = 1;
   std::size_t runs = 100;
   std::string keep{};
   /// Returns what is wrong with the state, or nullopt. It can be a member function, as in `&bank::audit`.
   std::function<std::optional<std::string>(const State&)> invariant{};
+  check_of<State> check{};
   std::uint32_t version = 1; ///< raised to the highest one that the types declare
   /// With the struct `Previous`, these two default to that.
   state_machine_factory make_previous_state{};
   std::uint32_t previous_version = 1;
   std::size_t jobs = 1;
+  std::function<void(const std::string&)> on_summary{};
 };
 
 /// Like `run_chaos` for a `state_machine`.
@@ -38,14 +43,19 @@ std::optional<chaos_failure> run_chaos(typed_chaos_options<State> options = {}) 
   options = typed::with_program<State>(std::move(options));
   chaos_options untyped{.make_state = options.make_state,
                         .make_command = [](random_source& rng) { return random_command<State>(rng).encoded; },
+                        .on_start = options.on_start,
+                        .action = options.action,
+                        .final_check = options.final_check,
                         .seed = options.seed,
                         .runs = options.runs,
                         .keep = options.keep,
                         .invariant = options.invariant ? invariant_of<State>(options.invariant) : nullptr,
+                        .check = options.check,
                         .version = options.version,
                         .make_previous_state = options.make_previous_state,
                         .previous_version = options.previous_version,
-                        .jobs = options.jobs};
+                        .jobs = options.jobs,
+                        .on_summary = options.on_summary};
   if constexpr (!std::is_void_v<Previous>) {
     if (!untyped.make_previous_state)
       untyped.make_previous_state = make_typed_machine<Previous>;
@@ -56,6 +66,8 @@ std::optional<chaos_failure> run_chaos(typed_chaos_options<State> options = {}) 
   }
   if (options.make_command)
     untyped.make_command = [make = options.make_command](random_source& rng) { return make(rng).encoded; };
+  else if (options.action)
+    untyped.make_command = nullptr;
   return run_chaos(untyped);
 }
 

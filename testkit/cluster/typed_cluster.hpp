@@ -7,6 +7,7 @@
 //   assert(added && cluster.execute(get{}) == 5);
 
 #include "troupe/actors/node/typed_result.hpp"
+#include "troupe/testkit/cluster/api/typed_check.hpp"
 #include "troupe/testkit/cluster/test_cluster.hpp"
 
 namespace troupe::testkit {
@@ -55,8 +56,9 @@ class typed_cluster : public test_cluster {
     return decode_reply<Program, Command>(sent, test_cluster::read_stale(at, sent));
   }
   /// The same without running the cluster.
-  /// @param on_result  gets a `result_of<State, Command>`, like a `reply_callback`
-  template <class Program = State, class Command, std::invocable<result_of<Program, Command>> Callback>
+  /// @param on_result  gets a `result_of<State, Command>`, and optionally the `reply`, like a
+  /// `reply_callback`
+  template <class Program = State, class Command, typed::result_callback<Program, Command> Callback>
   void read_stale(replica_id at, const Command& cmd, Callback on_result) {
     const auto sent = encode_command<Program>(cmd);
     typed::require_read<Program, Command>();
@@ -76,7 +78,7 @@ class typed_cluster : public test_cluster {
     return {test_cluster::submit(encode_command<Program>(cmd), client, to)};
   }
   /// The same with a callback, as for `read_stale`.
-  template <class Program = State, class Command, std::invocable<result_of<Program, Command>> Callback>
+  template <class Program = State, class Command, typed::result_callback<Program, Command> Callback>
   ticket<Program, Command> submit(const Command& cmd, Callback on_result, replica_id client = first_client,
                                   replica_id to = no_replica) {
     const auto sent = encode_command<Program>(cmd);
@@ -127,7 +129,7 @@ class typed_cluster : public test_cluster {
   template <class Program, class Command, class Callback>
   static reply_callback decoding(const command& sent, Callback on_result) {
     return [sent, next = std::move(on_result)](const reply& received) mutable {
-      next(decode_reply<Program, Command>(sent, received));
+      typed::deliver<Program, Command>(next, sent, received);
     };
   }
 };

@@ -45,6 +45,8 @@ class cluster_driver {
   virtual std::vector<std::string> repair() { return {}; }
   /// Runs until every node is a voter. Returns false at `deadline` or on an invariant violation.
   virtual bool restore_membership(instant deadline) = 0;
+  /// Runs until the clients that are actors have finished, and ends them.
+  virtual void finish_actors() {}
   /// Starts the requests that inspect the final state.
   virtual void submit_final_requests() = 0;
   /// Checks a healthy cluster whose nodes have caught up, and returns the violations.

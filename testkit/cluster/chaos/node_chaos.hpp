@@ -18,7 +18,11 @@ struct node_schedule {
   /// If set, no other member has a lasting fault, and the others must make progress; see troubled_member.hpp.
   replica_id troubled = no_replica;
   replica_id loaded = no_replica; ///< if set, it gets a steady stream of writes; see sustained_load.hpp
+  action_function action{};       ///< runs for each request that has no command; see action_clients.hpp
+  final_check_function final_check{};
+  bool describes_actions = false, counts_replies = false; ///< these fill in the `run_result`
 
+  bool has_own_actors() const { return setup.on_start || action || final_check; }
   std::string describe() const;
   static std::string describe(const planned_request& request);
   run_result run(const event_logger& logger, trace::recorder* recorder) const;

@@ -1,7 +1,7 @@
 // Chaos runs of course replicas and of nodes, with the key-value store or a custom state machine.
 
 #include "protocol/request_entry.hpp"
-#include "testkit/cluster/chaos/node_chaos.hpp"
+#include "testkit/cluster/chaos/action_clients.hpp"
 #include "testkit/cluster/chaos/one_cluster.hpp"
 #include "testkit/cluster/chaos/replica_chaos.hpp"
 #include "testkit/cluster/chaos/steady_state_checker.hpp"
@@ -37,7 +37,8 @@ struct client_requests {
     // Skip the completed prefix to avoid rescanning it on every step.
     const auto& all = cluster.requests();
     const auto is_pending = [](const tracked_request& request) {
-      return !request.outcome && request.retry.retry_after != duration(0);
+      return !request.outcome && request.retry.retry_after != duration(0) &&
+             request.client < simulated_application::first_node_client; // actors may never stop sending
     };
     while (first_pending < all.size() && !is_pending(all[first_pending]))
       ++first_pending;
@@ -133,7 +134,10 @@ class course_driver final : public cluster_driver, public node_driver {
 class troupe_node_driver final : public cluster_driver {
  public:
   troupe_node_driver(const node_schedule& plan, trace::recorder* recorder, const note_logger&)
-      : schedule_(plan), nodes_(plan, recorder) {}
+      : schedule_(plan), actions_(plan), nodes_(plan, recorder) {
+    if (plan.has_own_actors())
+      cluster_.own_actors(); // before a node can crash
+  }
 
   operated_nodes& nodes() override { return nodes_; }
   duration longest_attempt() const override {
@@ -141,6 +145,8 @@ class troupe_node_driver final : public cluster_driver {
   }
 
   void submit(const planned_request& request) {
+    if (request.command.empty())
+      return actions_.run(cluster_, request);
     const bool is_down = request.to != no_replica && !cluster_.internals().is_alive(request.to);
     planned_.emplace(
         cluster_.submit(request.command, request.client, is_down ? no_replica : request.to, request.retry),
@@ -172,6 +178,11 @@ class troupe_node_driver final : public cluster_driver {
   }
   bool restore_membership(instant deadline) override { return nodes_.members.restore(deadline); }
 
+  void finish_actors() override {
+    if (schedule_.has_own_actors())
+      actions_.finish(cluster_);
+  }
+
   /// Final reads detect lost writes.
   void submit_final_requests() override {
     submit_probes({});
@@ -192,6 +203,9 @@ class troupe_node_driver final : public cluster_driver {
       return requests_.count(result);
     }
     requests_.verify(result);
+    result.first_messages = actions_.first_messages;
+    if (schedule_.counts_replies)
+      result.replies = count_replies(cluster_.requests());
     if (schedule_.troubled != no_replica && !is_custom())
       std::ranges::move(check_progress(cluster_, schedule_), std::back_inserter(result.violations));
     if (nodes_.load)
@@ -207,6 +221,9 @@ class troupe_node_driver final : public cluster_driver {
     replica_id to;
     std::optional<request_number> attempt{};
   };
+
+  /// Only so many distinct reads of a user's actors are repeated at the end, because they may be countless.
+  static constexpr std::size_t max_reads_of_actors = 20;
 
   void repeat_probes() {
     std::erase_if(probes_, [this](const probe& next) {
@@ -224,9 +241,15 @@ class troupe_node_driver final : public cluster_driver {
   std::vector<command> distinct_reads() const {
     const auto machine = schedule_.setup.make_state();
     std::vector<command> reads;
+    const auto add_if_read = [&](const command& cmd) {
+      if (!cmd.empty() && machine->is_read(cmd) && !std::ranges::contains(reads, cmd))
+        reads.push_back(cmd);
+    };
     for (const auto& request : schedule_.requests)
-      if (machine->is_read(request.command) && std::ranges::find(reads, request.command) == reads.end())
-        reads.push_back(request.command);
+      add_if_read(request.command);
+    for (const auto& request : cluster_.requests())
+      if (request.client >= simulated_application::first_node_client && reads.size() < max_reads_of_actors)
+        add_if_read(request.command);
     return reads;
   }
 
@@ -257,6 +280,7 @@ class troupe_node_driver final : public cluster_driver {
   }
 
   const node_schedule& schedule_;
+  action_clients actions_;
   operated_nodes nodes_;
   node_cluster& cluster_ = nodes_.cluster();
   client_requests requests_{cluster_, schedule_.requests};

@@ -271,7 +271,8 @@ std::string node_schedule::describe() const {
 }
 
 std::string node_schedule::describe(const planned_request& request) {
-  return fmt::format("{} {}{}", to_string(request.client), to_string(request.command),
+  return fmt::format("{} {}{}", to_string(request.client),
+                     request.command.empty() ? "acts" : to_string(request.command),
                      request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)));
 }
 

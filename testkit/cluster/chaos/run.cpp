@@ -68,7 +68,7 @@ class chaos_run {
   /// Liveness: every retried request completes and all nodes converge within `liveness_timeout`.
   void check_recovery() {
     const auto start_time = cluster_.now();
-    const auto deadline = start_time + liveness_timeout(10);
+    auto deadline = start_time + liveness_timeout(10);
     const auto await_requests = [&](std::string_view what) {
       if (!wait_for([&] { return driver_.pending_requests() == 0; }, deadline))
         fail(fmt::format("every request eventually completes: {} {} pending {:.1f} s after the faults ended",
@@ -81,6 +81,10 @@ class chaos_run {
       fail(fmt::format("membership changes eventually succeed: not all replicas are voters {:.1f} s after "
                        "the faults ended",
                        seconds_since(start_time)));
+    const auto time_left = deadline - cluster_.now();
+    if (!has_violation())
+      driver_.finish_actors();
+    deadline = cluster_.now() + time_left;
     driver_.submit_final_requests();
     await_requests("final reads");
     const auto have_all_converged = [&] { // also those that have left

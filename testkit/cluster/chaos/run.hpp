@@ -2,6 +2,7 @@
 // Runs the schedule of any program.
 
 #include "testkit/check/history/history.hpp"
+#include "testkit/cluster/chaos/reply_counts.hpp"
 #include "testkit/cluster/chaos/schedule.hpp"
 
 #include <functional>
@@ -19,6 +20,8 @@ struct run_result {
   /// Only for a failed run of a custom state machine: the numbers of the committed writes in log order, with
   /// each read among them twice: at its call, and at its reply.
   std::vector<std::size_t> execution_order;
+  std::map<std::size_t, std::string> first_messages; ///< of the actions, by their numbers
+  reply_counts replies;
   std::uint64_t hash = 0; ///< of all messages and their delivery status
   std::uint64_t steps = 0;
   std::uint64_t messages = 0;

@@ -30,6 +30,8 @@ struct cluster_setup : cluster_options {
   std::string description{};
   /// If set, nodes begin with this program instead of `make_state`; see `node_cluster::install`.
   std::optional<replay::program> previous{};
+  /// How long a user's actor may now and then have to wait for its turn.
+  duration max_actor_delay{0};
 };
 
 /// Throws the `usage_error` for a call or an option that only course replicas have.

@@ -3,6 +3,7 @@
 #include "protocol/quote.hpp"
 #include "protocol/typed/basic_machine.hpp"
 #include "testkit/check/history/from_command.hpp"
+#include "testkit/check/replay/step_checker.hpp"
 #include "testkit/cluster/clients/throwing_store.hpp"
 
 #include <fmt/format.h>
@@ -35,10 +36,11 @@ reply_checker::reply_checker(simulation& sim, const request_log& requests, const
                              std::function<state_machine&(replica_id)> state_of)
     : sim_(sim), requests_(requests),
       initial_state_(checked_factory(options.make_state, "option make_state")()),
-      invariant_(options.invariant), state_of_(std::move(state_of)) {
+      invariant_(options.invariant), check_(options.check), state_of_(std::move(state_of)) {
+  if (has_custom_state() || options.on_start)
+    sim_.registration().report_crashes(description.empty() ? sim_.describe_run() : description);
   if (has_custom_state()) {
     sim_.trace().note("state_machine", "custom");
-    sim_.registration().report_crashes(description.empty() ? sim_.describe_run() : description);
   } else if (sim_.trace().recorder() &&
              serialize(*initial_state_) != serialize(*actors::make_key_value_store())) {
     sim_.trace().note("state_machine",
@@ -136,15 +138,22 @@ std::vector<std::string> reply_checker::check_replay(const replay::recorded_run&
   return result;
 }
 
-state_invariant reply_checker::invariant_for(const replay::recorded_run& run) const {
-  if (!invariant_)
-    return nullptr;
+bool reply_checker::has_given_class(const replay::recorded_run& run) const {
   const auto machine = run.make_state();
   const auto* const typed = initial_state_->as_typed();
-  if (class_of(*machine) != class_of(*initial_state_) ||
-      (typed && !typed::basic_machine::running(*machine, typed->described())))
+  return class_of(*machine) == class_of(*initial_state_) &&
+         (!typed || typed::basic_machine::running(*machine, typed->described()));
+}
+
+state_invariant reply_checker::invariant_for(const replay::recorded_run& run) const {
+  if (!invariant_ || !has_given_class(run))
     return nullptr;
   return [this](state_machine& checked) { return invariant_(checked); };
+}
+
+std::optional<replay::violation> reply_checker::check_steps(const replay::recorded_run& run,
+                                                            request_id& current) const {
+  return check_ && has_given_class(run) ? replay::check_steps(run, check_, current) : std::nullopt;
 }
 
 /// The replicas apply an entry at almost the same real time, and so do the instances of `check_machine`. Only

@@ -30,6 +30,8 @@ class reply_checker {
   std::vector<replay::observation> observations() const;
   /// The option `invariant`, or an empty function if that is for another class than the run's.
   state_invariant invariant_for(const replay::recorded_run& run) const;
+  /// Applies the option `check`, unless that is for another class than the run's.
+  std::optional<replay::violation> check_steps(const replay::recorded_run& run, request_id& current) const;
 
   /// Calls the function once the actors are idle, and traces what it finds. Its exception is a violation.
   std::vector<std::string> verify(const search& find_violations) const;
@@ -40,6 +42,7 @@ class reply_checker {
   std::vector<std::string> violations_after(std::string cause, const request_id& request) const;
 
  private:
+  bool has_given_class(const replay::recorded_run& run) const;
   std::vector<std::string> find_violations_or_exception(const search& find_violations) const;
   std::string trace_with_cause(std::string violation, const request_id& request) const;
   std::optional<std::string> compare_with_replay(state_machine& replayed) const;
@@ -48,6 +51,7 @@ class reply_checker {
   const request_log& requests_;
   std::unique_ptr<state_machine> initial_state_; ///< stays in the initial state
   state_invariant invariant_;
+  step_check check_;
   std::function<state_machine&(replica_id)> state_of_;
 };
 

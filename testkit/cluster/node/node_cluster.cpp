@@ -5,6 +5,7 @@
 #include "protocol/quote.hpp"
 #include "protocol/typed/print.hpp"
 #include "testkit/cluster/node/node_cluster_options.hpp"
+#include "testkit/cluster/node/simulated_application.hpp"
 #include "testkit/cluster/node/simulated_node.hpp"
 
 #include <algorithm>
@@ -25,7 +26,7 @@ node_cluster::node_cluster(cluster_setup options)
       snapshots_{options.router.snapshot_after_bytes, options.router.snapshot_chunk_bytes},
       is_restored_(options.restored != nullptr), request_timeout_(options.timeout),
       max_call_time_(options.max_call_time), client_rng_(options.seed, client_rng_stream),
-      session_rng_(options.seed, session_rng_stream) {
+      session_rng_(options.seed, session_rng_stream), max_actor_delay_(options.max_actor_delay) {
   if (const auto& previous = options.previous)
     add_program(previous->make_state, previous->version, "option make_previous_state");
   add_program(checked_factory(options.make_state, "option make_state"), options.version, "option version");
@@ -34,7 +35,25 @@ node_cluster::node_cluster(cluster_setup options)
     machines_.push_back({to_string(id)});
     empty_directory(sim_.at(id));
   }
+  if (options.on_start)
+    application_ = std::make_unique<simulated_application>(*this, options.on_start, max_actor_delay_);
   found(options);
+}
+
+node_cluster::~node_cluster() {
+  if (application_) // first, so that no handler sees the nodes end
+    application_->stop();
+  sim_.tear_down();
+}
+
+simulated_application& node_cluster::own_actors() {
+  if (!application_) {
+    application_ = std::make_unique<simulated_application>(*this, start_function(), max_actor_delay_);
+    for (const auto id : ids())
+      if (sim_.is_alive(id))
+        application_->on_start(sim_.at(id));
+  }
+  return *application_;
 }
 
 /// It takes no time, because the links have no delay yet, and the nodes need not wait for unlisted members.
@@ -221,7 +240,7 @@ void node_cluster::complete(request_number number, reply result) {
   }
   ++tracked.ok_replies;
   tracked.replied_at = requests_.next_timestamp(now());
-  tracked.reply = {tracked.last_target, std::move(result.value)};
+  tracked.reply = {tracked.last_target, std::move(result.value), result.index};
   announce(number);
 }
 

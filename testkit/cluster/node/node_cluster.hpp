@@ -11,15 +11,19 @@
 
 namespace troupe::testkit {
 
+class simulated_application;
+
 class node_cluster final : public client_cluster, simulated_program {
  public:
   /// Founds the cluster. It ignores the option `wire`, and throws `usage_error` if another is invalid.
   explicit node_cluster(cluster_setup options);
-  ~node_cluster() override { sim_.tear_down(); }
+  ~node_cluster() override;
   simulation& internals() const override { return sim_; }
   const reply_checker& checker() const override { return checker_; }
   node_cluster& nodes(std::string_view, call_name) override { return *this; }
 
+  /// The user's actors. The first call creates their actor system, unless the option `on_start` has.
+  simulated_application& own_actors();
   /// Makes a node's open connections discard what it sends, or what it is sent.
   void silence_connections(replica_id id, bool inbound);
   /// Steps the wall clocks and the boot clocks of all machines forward, and so the time of the log. No
@@ -83,12 +87,14 @@ class node_cluster final : public client_cluster, simulated_program {
   reply with_state(replica_id at, state_function function, freshness wanted);
   void with_state(replica_id at, state_function function, freshness wanted, reply_callback on_reply);
   reply backup(replica_id at, const std::string& file);
+  void backup(replica_id at, const std::string& file, std::function<void(reply)> on_reply);
   reply snapshot(replica_id at);
   loaded_state load_backup(const std::string& file) const;
   void on_status(std::function<void(replica_id, const node_status&)> callback);
 
  private:
   class simulated_node;
+  friend simulated_application;
 
   /// What outlasts a node's process, apart from the disk.
   struct installation {
@@ -169,8 +175,9 @@ class node_cluster final : public client_cluster, simulated_program {
   std::vector<backup_call> backups_;
   bool is_restored_;
   bool expects_mistake_ = false;
-  std::uint32_t first_version_ = 1; ///< of the cluster
-  std::vector<replay::program> programs_;
+  std::uint32_t first_version_ = 1;                            ///< of the cluster
+  std::vector<replay::program> programs_;                      ///< their instances have empty `local` members
+  std::vector<state_machine_factory> live_factories_;          ///< by program, for the nodes themselves
   std::vector<std::unique_ptr<state_machine>> initial_states_; ///< by program; they tell reads from writes
   std::size_t latest_program_ = 0;                             ///< that has been installed
   std::vector<std::size_t> request_programs_; ///< by request: the program of its node at the submission
@@ -187,6 +194,8 @@ class node_cluster final : public client_cluster, simulated_program {
   duration request_timeout_, max_call_time_;
   random_source client_rng_, session_rng_;
   std::size_t requests_queued_twice_ = 0;
+  duration max_actor_delay_;
+  std::unique_ptr<simulated_application> application_;
 };
 
 /// Returns the simulator behind a cluster of nodes. Throws `usage_error` for course replicas.

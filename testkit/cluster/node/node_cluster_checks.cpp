@@ -6,7 +6,7 @@
 #include "protocol/request_entry.hpp"
 #include "protocol/typed/print.hpp"
 #include "testkit/check/replay/machine_checker.hpp"
-#include "testkit/cluster/node/node_cluster.hpp"
+#include "testkit/cluster/node/simulated_application.hpp"
 
 namespace troupe::testkit {
 
@@ -51,6 +51,8 @@ loaded_state parse_backup(const std::string& contents, std::string_view applicat
 } // namespace
 
 std::vector<std::string> node_cluster::find_violations(request_id& current) {
+  if (application_)
+    application_->scheduler().check_threads();
   if (!checker_.is_replayable()) {
     sim_.compare_replicas();
     return violations();
@@ -60,7 +62,9 @@ std::vector<std::string> node_cluster::find_violations(request_id& current) {
   const auto runs = runs_of_programs(executed);
   // A faulty state machine comes first, because it is the cause of the replicas' disagreements.
   for (const auto& [program, run] : runs)
-    if (auto violation = replay::check_machine(run, checker_.invariant_for(run)))
+    if (auto violation = replay::check_machine(run, checker_.invariant_for(run)).or_else([&] {
+          return checker_.check_steps(run, current);
+        }))
       return checker_.violations_after(
           runs.size() == 1
               ? std::move(violation->text)

@@ -9,6 +9,8 @@ namespace troupe::testkit {
 
 namespace {
 
+constexpr duration part_interval = std::chrono::milliseconds(1);
+
 /// Takes a part every millisecond, so that entries, snapshots and faults come between the parts.
 class simulated_backup final : public actors::backup_sink {
  public:
@@ -20,7 +22,7 @@ class simulated_backup final : public actors::backup_sink {
   void restart() override { call_->backup.clear(); }
   void write(std::string part) override {
     call_->backup += part;
-    ready_at_ = sim_.now() + std::chrono::milliseconds(1);
+    ready_at_ = sim_.now() + part_interval;
   }
   void complete(log_index index) override {
     call_->reply = {outcome::ok, fmt::format("has the state at index {}", index.value)};
@@ -32,6 +34,17 @@ class simulated_backup final : public actors::backup_sink {
   std::shared_ptr<node_cluster::admin_call> call_;
   instant ready_at_;
 };
+
+reply publish_backup(const node_cluster::admin_call& result, disk::new_file& output,
+                     const std::string& file) try {
+  if (result.reply->outcome != outcome::ok)
+    return *result.reply;
+  output.append(result.backup);
+  output.publish();
+  return {outcome::ok, fmt::format("{} {}", file, result.reply->value)};
+} catch (const disk::disk_error& error) {
+  return {outcome::no_effect, error.what()};
+}
 
 actors::submission state_request(state_function function, freshness wanted) {
   check_usage(function != nullptr, "the function is empty", "with_state");
@@ -89,14 +102,23 @@ std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_backup(repli
 
 reply node_cluster::backup(replica_id at, const std::string& file) try {
   disk::new_file output(file);
-  const auto result = await(begin_backup(at, "backup"), "backup");
-  if (result.reply->outcome != outcome::ok)
-    return *result.reply;
-  output.append(result.backup);
-  output.publish();
-  return {outcome::ok, fmt::format("{} {}", file, result.reply->value)};
+  return publish_backup(await(begin_backup(at, "backup"), "backup"), output, file);
 } catch (const disk::disk_error& error) {
   return {outcome::no_effect, error.what()};
+}
+
+void node_cluster::backup(replica_id at, const std::string& file, std::function<void(reply)> on_reply) try {
+  const auto output = std::make_shared<disk::new_file>(file);
+  const auto poll = [&host = sim_.at(at), result = begin_backup(at, "backup"), output, file,
+                     on_reply](this const auto& again) -> void {
+    if (result->reply)
+      on_reply(publish_backup(*result, *output, file));
+    else
+      host.schedule_after(part_interval, again);
+  };
+  poll();
+} catch (const disk::disk_error& error) {
+  on_reply({outcome::no_effect, error.what()});
 }
 
 loaded_state node_cluster::load_backup(const std::string& file) const {

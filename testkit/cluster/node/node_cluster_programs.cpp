@@ -1,22 +1,38 @@
 // The programs that the machines of a node_cluster run, and the calls that upgrade them.
 
+#include "protocol/typed/local.hpp"
 #include "testkit/cluster/node/node_cluster.hpp"
 
 #include <algorithm>
 
 namespace troupe::testkit {
 
+namespace {
+
+state_machine_factory with_empty_locals(state_machine_factory make_state) {
+  return [make = std::move(make_state)] {
+    typed::new_locals locals;
+    auto created = make();
+    locals.clear();
+    return created;
+  };
+}
+
+} // namespace
+
 /// Once the version has risen, a program may lack the code for the entries that a snapshot has replaced.
 std::size_t node_cluster::add_program(state_machine_factory make_state, std::uint32_t version,
                                       call_name call) {
   check_usage(version > 0, "versions begin at 1", call);
-  replay::program added{checked_factory(std::move(make_state), call), version};
+  auto live = checked_factory(std::move(make_state), call);
+  replay::program added{with_empty_locals(live), version};
   const event_loop::caller_scope scope(sim_.loop());
   initial_states_.push_back(added.make_state());
   if (!machines_.empty() && (is_restored_ || cluster_version() > first_version_))
     for (const auto id : ids())
       added.start = std::max(added.start, sim_.at(id).storage.durable.load().snapshot_index());
   programs_.push_back(std::move(added));
+  live_factories_.push_back(std::move(live));
   return programs_.size() - 1;
 }
 

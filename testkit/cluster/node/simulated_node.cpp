@@ -3,6 +3,7 @@
 #include "actors/clock_lag.hpp"
 #include "actors/disk/metadata_file.hpp"
 #include "actors/node/problems.hpp"
+#include "testkit/cluster/node/simulated_application.hpp"
 
 #include <utility>
 
@@ -31,12 +32,14 @@ class node_cluster::simulated_node::call final : public actors::caller {
     }
   }
   void deliver_comparison(state_comparison result) override {
-    *result_ = {reply{outcome::ok, {}}, std::move(result)};
+    result_->comparison = std::move(result);
+    finish({outcome::ok, {}});
   }
   bool has_result() const { return result_->reply.has_value(); }
   void finish(reply result) {
     if (!command_.empty() && result.outcome != outcome::ok)
       node_.cluster_.report_if_read_has_thrown(command_, result.value);
+    result.mid = mid;
     result_->reply = result;
     node_.cluster_.call_soon(std::exchange(on_reply_, nullptr), std::move(result));
   }
@@ -53,9 +56,13 @@ class node_cluster::simulated_node::call final : public actors::caller {
 node_cluster::simulated_node::simulated_node(node_cluster& cluster, machine& host)
     : cluster_(cluster), host_(host), runtime_(make_setup(), *host.storage.disk, *this) {
   runtime_.start();
+  if (cluster_.application_)
+    cluster_.application_->on_start(host_);
 }
 
 node_cluster::simulated_node::~simulated_node() {
+  if (cluster_.application_)
+    cluster_.application_->on_crash(host_.id);
   const bool has_power = !host_.storage.disk->is_interrupted();
   if (cluster_.expects_mistake_)
     host_.storage.disk->write_back(std::string(actors::reply_notes::type_name));
@@ -74,7 +81,7 @@ actors::node_runtime_setup node_cluster::simulated_node::make_setup() {
           .session = {cluster_.session_rng_.below(UINT64_MAX) + 1},
           .raft_thread = sim_.loop().scheduler(),
           .applier_thread = sim_.loop().scheduler(),
-          .make_state = cluster_.program_of(host_.id).make_state,
+          .make_state = cluster_.live_factories_[cluster_.installed(host_.id)],
           .host = actors::with_clock_lag(make_host(), *host_.storage.disk),
           .raft = sim_.next_raft_options(),
           .snapshots = cluster_.snapshots_,
@@ -142,6 +149,8 @@ void node_cluster::simulated_node::read_queued_input() {
     const trace::context_scope arrival(queued_input_.front().second);
     run(queued_input_.front().first);
   }
+  if (cluster_.application_)
+    cluster_.application_->scheduler().resume();
   if (has_unannounced_status_)
     host_.schedule_after({}, [this] { announce_status(); });
   sim_.loop().run_until_idle(); // last, because the node may crash meanwhile, which destroys this object
@@ -189,6 +198,8 @@ void node_cluster::simulated_node::pass_on(actors::submission request) {
 /// The callback runs outside the actors, so that it may use the cluster.
 void node_cluster::simulated_node::on_status(const node_status& status) {
   status_ = status;
+  if (cluster_.application_)
+    cluster_.application_->on_status(host_.id);
   if (!cluster_.on_status_ || std::exchange(announced_, actors::without_indexes(status)) == announced_)
     return;
   host_.schedule_after({}, [this] { announce_status(); });

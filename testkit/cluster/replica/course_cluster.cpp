@@ -30,6 +30,7 @@ course_cluster::course_cluster(cluster_setup options)
               "a course replica has neither timeout nor max_call_time", "option wire");
   check_usage(options.version == 1, "only nodes have versions", "option version");
   check_usage(!options.restored, "only nodes can be restored", "option restored");
+  check_usage(!options.on_start, "only nodes run your actors", "option on_start");
   if (sim_.trace().recorder())
     sim_.network().on_take([this](const auto& message) {
       taken_numbers_[{message.to, message.bytes}] = message.number;
@@ -223,6 +224,8 @@ std::vector<std::string> course_cluster::find_violations(request_id& current) {
     return checker_.violations_after(std::move(*violation), current);
   const replay::recorded_run run{checker_.observations(), sim_.committed(), replicas_.settings().make_state};
   if (auto violation = replay::check_invariant(run, checker_.invariant_for(run), current))
+    return checker_.violations_after(std::move(violation->text), violation->request);
+  if (auto violation = checker_.check_steps(run, current))
     return checker_.violations_after(std::move(violation->text), violation->request);
   return checker_.check_replay(run, current);
 }

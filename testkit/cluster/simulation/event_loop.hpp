@@ -53,6 +53,8 @@ class event_loop {
   bool run_until(const std::function<bool()>& condition, instant deadline);
   /// Runs actors until all are idle. The order is random, to expose code that depends on scheduling.
   void run_until_idle();
+  /// Restarts the counts by which a livelock is noticed, for a caller that has a limit of its own.
+  void note_progress() { steps_this_instant_ = jobs_this_instant_ = 0; }
 
   /// Calls `callback` after these actors have processed `steps` more messages.
   void after_steps(const actors::actor_group& group, std::size_t steps, std::function<void()> callback);
