@@ -11,6 +11,7 @@
 #include "testkit/check/trace/completeness.hpp"
 #include "testkit/check/trace/explanation.hpp"
 #include "testkit/check/trace/invariant_checker.hpp"
+#include "testkit/trace/actor_records.hpp"
 #include "testkit/trace/notices.hpp"
 
 #include <algorithm>
@@ -32,6 +33,9 @@ std::string describe(const trace::trace_record& record, std::int64_t start_time)
   if (record.kind == trace::event_kind::network)
     return fmt::format("{:.6f} #{} {}->{} {} MID={}", seconds, record.id, record.from, record.to, record.type,
                        record.mid);
+  if (record.kind == trace::event_kind::actor)
+    return fmt::format("{:.6f} #{} {}/{} {}", seconds, record.id, record.replica, record.to,
+                       trace::describe_handling(record));
   const auto location = record.kind == trace::event_kind::message
                             ? fmt::format("{}/{}", record.replica, record.to)
                             : record.replica.str();

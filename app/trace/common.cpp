@@ -4,6 +4,7 @@
 #include "protocol/quote.hpp"
 #include "protocol/utf8.hpp"
 #include "testkit/check/trace/observed_run.hpp"
+#include "testkit/trace/actor_records.hpp"
 #include "testkit/trace/notices.hpp"
 
 #include <cstdio>
@@ -43,6 +44,7 @@ std::string format_duration(std::int64_t ns) {
 std::string location_of(const trace::trace_record& record) {
   switch (record.kind) {
   case trace::event_kind::message:
+  case trace::event_kind::actor:
     return fmt::format("{}/{}", record.replica, record.to);
   case trace::event_kind::network:
     return fmt::format("{}->{}", record.from, record.to);
@@ -68,6 +70,8 @@ std::string describe(const trace::trace_record& record) {
     return fmt::format("{} {}{}{}", record.outcome, record.type,
                        record.mid.empty() ? "" : fmt::format(" MID={}", record.mid),
                        record.key.empty() ? "" : fmt::format(" key={}", record.key));
+  case trace::event_kind::actor:
+    return trace::describe_handling(record);
   case trace::event_kind::note:
     break;
   }

@@ -1,5 +1,7 @@
 #include "app/trace/filter.hpp"
 
+#include "testkit/trace/actor_records.hpp"
+
 #include <algorithm>
 #include <cstring>
 
@@ -108,7 +110,20 @@ bool filter::matches_network_keys(const trace::trace_record& record) {
                              [this](const auto& item) { return matched_values_.contains(item.text); });
 }
 
+/// A response matches if its request has.
+bool filter::matches_actor_keys(const trace::trace_record& record) {
+  const bool found = (!record.mid.empty() && matched_mids_.contains(record.mid.view())) ||
+                     (trace::is_response(record) && matched_handlings_.contains(record.cause)) ||
+                     std::ranges::any_of(trace::values_in(record),
+                                         [this](const auto& text) { return contains(keys, text); });
+  if (found)
+    matched_handlings_.insert(record.id);
+  return found;
+}
+
 bool filter::matches_keys(const trace::trace_record& record) {
+  if (record.kind == trace::event_kind::actor)
+    return matches_actor_keys(record);
   if (record.kind == trace::event_kind::network)
     return matches_network_keys(record);
   if (record.type == "request_batch")
@@ -145,6 +160,8 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
   if (((changes || why) && record.event == "output") ||
       (why && (record.event == "name" || record.event == "state_machine")))
     return false;
+  if (record.kind == event_kind::actor)
+    return matches_actor(record);
   const bool on_network = record.kind == event_kind::network;
   if (!replicas.empty() && !contains(replicas, record.replica) &&
       !(on_network && (contains(replicas, record.from) || contains(replicas, record.to))))
@@ -152,6 +169,17 @@ bool filter::matches(const trace::trace_record& record, std::int64_t start_time)
   if (!actors.empty() && !contains(actors, on_network ? "net" : record.to.view()))
     return false;
   return matches_content(record);
+}
+
+bool filter::matches_actor(const trace::trace_record& record) const {
+  const auto allows = [](const std::vector<std::string>& wanted,
+                         std::initializer_list<std::string_view> own) {
+    return wanted.empty() || std::ranges::find_first_of(wanted, own) != wanted.end();
+  };
+  return terms.empty() && allows(replicas, {record.replica}) &&
+         allows(actors, {record.to, trace::without_number(record.to)}) &&
+         allows(types, {record.type, record.outcome, record.event}) && allows(mids, {record.mid}) &&
+         allows(clients, {record.replica, record.from_replica});
 }
 
 bool filter::matches_content(const trace::trace_record& record) const {

@@ -14,8 +14,9 @@ namespace troupe::trace_app {
 class filter {
  public:
   std::vector<std::string> replicas; ///< also matches clients in network records
-  std::vector<std::string> actors;   ///< actor names, or `net` for network records
-  std::vector<std::string> types;    ///< matches a message or the message that it wraps
+  std::vector<std::string>
+      actors; ///< actor names, with or without their numbers, or `net` for network records
+  std::vector<std::string> types; ///< matches a message or the message that it wraps
   std::vector<std::string> terms;
   std::vector<std::string> keys;
   std::vector<std::string> clients;
@@ -32,13 +33,16 @@ class filter {
  private:
   bool matches_keys(const trace::trace_record& record);
   bool matches_network_keys(const trace::trace_record& record);
+  bool matches_actor_keys(const trace::trace_record& record);
   bool matches_keys(const trace::value& node);
   bool mentions_matched_request(std::string_view json) const;
+  bool matches_actor(const trace::trace_record& record) const;
   bool matches_content(const trace::trace_record& record) const;
 
   std::set<std::string, std::less<>> matched_mids_;
-  std::set<std::string> matched_requests_; ///< clients and MIDs of the requests for `keys`
-  std::set<std::string> matched_values_;   ///< the values that they write
+  std::set<std::string> matched_requests_;    ///< clients and MIDs of the requests for `keys`
+  std::set<std::string> matched_values_;      ///< the values that they write
+  std::set<std::uint64_t> matched_handlings_; ///< the ids of the `actor` records for `keys`
 };
 
 /// Whether a healthy cluster decides this for most requests.

@@ -7,16 +7,20 @@
 #include "app/trace/filter.hpp"
 #include "app/trace_file.hpp"
 #include "app/trace_options.hpp"
+#include "testkit/trace/actor_records.hpp"
 #include "testkit/trace/blank_line.hpp"
 
+#include <array>
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <fmt/color.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <memory>
 #include <optional>
 #include <poll.h>
+#include <set>
 #include <tuple>
 #include <unistd.h>
 
@@ -37,6 +41,9 @@ struct show_options {
 constexpr std::size_t max_line_bytes = 220;
 constexpr auto poll_interval = std::chrono::milliseconds(200);
 
+constexpr std::array<std::string_view, 8> troupe_actors{"network",   "peer_network", "router",     "raft",
+                                                        "log_store", "applier",      "supervisor", "net"};
+
 bool use_color() {
   const char* no_color = std::getenv("NO_COLOR");
   return isatty(STDOUT_FILENO) == 1 && !(no_color && *no_color);
@@ -46,7 +53,8 @@ bool use_color() {
 fmt::text_style style_of(const trace::trace_record& record) {
   if (record.event == "violation" || (record.kind == trace::event_kind::network && record.outcome != "sent"))
     return fg(fmt::terminal_color::red);
-  if (record.kind == trace::event_kind::note && record.event != "output")
+  if ((record.kind == trace::event_kind::note && record.event != "output") || record.outcome == "exit" ||
+      record.outcome == "late")
     return fg(fmt::terminal_color::yellow);
   if (record.raft.contains("\"role\""))
     return fg(fmt::terminal_color::green) | fmt::emphasis::bold;
@@ -162,6 +170,31 @@ void resolve_replicas(std::vector<std::string>& given, const std::map<std::strin
   }
 }
 
+/// Spells the name of one of Troupe's actors in lower case, and leaves any other as it is.
+std::string normalize_actor(const std::string& name) {
+  auto lower = name;
+  for (auto& ch : lower)
+    ch = static_cast<char>(std::tolower(static_cast<unsigned char>(ch)));
+  return std::ranges::contains(troupe_actors, lower) ? lower : name;
+}
+
+/// Throws usage_error for a name that is neither of Troupe's actors, nor of a user's in this trace.
+void check_actors(const std::vector<std::string>& given, const trace::timeline& timeline) {
+  for (const auto& name : given) {
+    if (std::ranges::contains(troupe_actors, name))
+      continue;
+    std::set<std::string_view> known(troupe_actors.begin(), troupe_actors.end());
+    bool is_found = false;
+    for (const auto& record : timeline.records())
+      if (record.kind == trace::event_kind::actor) {
+        known.insert(trace::without_number(record.to));
+        is_found = is_found || record.to == name;
+      }
+    if (!is_found && !known.contains(name))
+      throw usage_error(fmt::format("--actor: {} is not one of {}", name, fmt::join(known, ", ")));
+  }
+}
+
 exit_status show(show_options options) {
   const auto& [from, to] = std::tie(options.filter.from_s, options.filter.to_s);
   if (from && to && *from > *to)
@@ -175,6 +208,7 @@ exit_status show(show_options options) {
   }
   const auto& timeline = options.input.read();
   resolve_replicas(options.filter.replicas, timeline.member_names());
+  check_actors(options.filter.actors, timeline);
   for (const auto& file : timeline.files())
     app::print("{}: {} {}{}\n", file.path, file.mode, file.scenario.empty() ? file.replica : file.scenario,
                file.command.empty() ? "" : fmt::format(", seed {}, replay: {}", file.seed, file.command));
@@ -197,15 +231,13 @@ void add_show(CLI::App& app, exit_status& status) {
   command->add_option("--replica", options->filter.replicas,
                       "Filter by a member's name, or by a replica's or client's id, such as 0001");
   command
-      ->add_option(
-          "--actor", options->filter.actors,
-          "Filter by actor: network, peer_network, router, raft, log_store, applier, supervisor or net")
-      ->transform(CLI::IsMember(
-          {"network", "peer_network", "router", "raft", "log_store", "applier", "supervisor", "net"},
-          CLI::ignore_case));
-  command->add_option(
-      "--type", options->filter.types,
-      "Filter by message type, including wrapped messages, by command name, by decision, or by `output`");
+      ->add_option("--actor", options->filter.actors,
+                   "Filter by actor: network, peer_network, router, raft, log_store, applier, supervisor, "
+                   "net, or one of your own, such as gateway or gateway#7")
+      ->transform(normalize_actor);
+  command->add_option("--type", options->filter.types,
+                      "Filter by message type, including wrapped messages, by command name, by decision, or "
+                      "by `output` or `actor`");
   command->add_option("--term", options->filter.terms, "Filter by Raft term")->check(app::uint64_validator());
   command->add_option("--key", options->filter.keys,
                       "Show only requests that have this argument or field value, and their replies");

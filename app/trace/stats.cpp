@@ -134,7 +134,7 @@ void count_messages(trace_stats& stats, const trace::timeline& timeline) {
   // By the addresses of the symbols, which is much faster than by their texts.
   std::map<std::array<const std::string*, 4>, tally> tallies;
   for (const auto& record : timeline.records()) {
-    if (record.kind == event_kind::note)
+    if (record.kind == event_kind::note || record.kind == event_kind::actor)
       continue;
     const auto& origin = record.kind == event_kind::message ? record.replica : record.from;
     auto& own = tallies[{&record.type.str(), &origin.str(), &record.to.str(), &record.outcome.str()}];

@@ -30,9 +30,10 @@ constexpr std::uint64_t max_date_ms = 200ULL * 366 * 86'400 * 1'000;
 constexpr std::array<std::string_view, 13> header_names{"event",   "format",   "program", "mode", "scenario",
                                                         "replica", "replicas", "members", "seed", "began",
                                                         "clock",   "date",     "command"};
-constexpr std::array<std::string_view, 22> record_names{
-    "event", "id",      "cause", "lamport", "replica", "at",        "arrival", "from", "to",  "sent", "begin",
-    "depth", "outcome", "type",  "content", "raft",    "decisions", "end",     "MID",  "key", "text", "line"};
+constexpr std::array<std::string_view, 24> record_names{
+    "event",     "id",   "cause", "lamport", "replica", "at",   "arrival", "from",
+    "to",        "sent", "begin", "depth",   "outcome", "type", "content", "raft",
+    "decisions", "end",  "MID",   "key",     "text",    "line", "kind",    "from_replica"};
 constexpr std::array<std::string_view, 10> decision_names{"act",  "peer",     "because", "other",     "count",
                                                           "term", "own_term", "index",   "own_index", "time"};
 
@@ -246,6 +247,12 @@ class record_parser {
       record.end = found.time("end");
       record.raft = intern_json(found["raft"], line, "raft");
       record.decisions = keep_decisions();
+    } else if (record.event == "actor") {
+      record.kind = event_kind::actor;
+      record.begin = record.end = found.time("at");
+      record.sent = found.has("sent") ? std::min(found.time("sent"), record.begin) : record.begin;
+      record.outcome = intern(found.text("kind"));
+      record.from_replica = intern(found.text("from_replica"));
     } else {
       record.kind = record.event == "network" ? event_kind::network : event_kind::note;
       record.sent = record.begin = record.end = found.time("at");

@@ -18,8 +18,12 @@
 
 namespace troupe::trace {
 
-/// A message handled by an actor, a network delivery, or a note: any other event, such as a crash or fault.
-enum class event_kind { message, network, note };
+enum class event_kind {
+  message, ///< one of Troupe's actors has handled a message
+  network, ///< a message was delivered or dropped
+  note,    ///< any other event, such as a crash or fault
+  actor,   ///< one of the user's own actors has started, handled a message, or failed
+};
 
 /// One line of a trace. Times are in nanoseconds.
 struct trace_record {
@@ -34,15 +38,16 @@ struct trace_record {
   std::int64_t sent = 0;
   std::int64_t begin = 0; ///< when handling started or the event occurred
   std::int64_t end = 0;   ///< when handling ended, or a network's message arrived
-  symbol event;           ///< `message`, `network`, or a note, such as start, crash, fault or violation
-  symbol replica;         ///< the replica that handled the message, or that the note refers to
-  symbol from;            ///< an actor; in network records, a replica or client
+  symbol event;        ///< `message`, `network`, `actor`, or a note, such as start, crash, fault or violation
+  symbol replica;      ///< the replica that handled the message, or that the note refers to
+  symbol from;         ///< an actor; in network records, a replica or client
+  symbol from_replica; ///< actor records: where the sender lives, if it is a user's actor
   symbol to;
   symbol type;
-  symbol outcome; ///< network records: see network_event::outcome
-  symbol mid;     ///< network records: the request's message id
+  symbol outcome; ///< network records: see network_event::outcome. Actor records: their field `kind`
+  symbol mid;     ///< network and actor records: the request's message id
   symbol key;     ///< network records: the requested key
-  symbol text;    ///< notes only
+  symbol text;    ///< notes and actor records
   symbol content; ///< message records: the fields, as compact JSON
   symbol raft;    ///< changed fields of the Raft state, as compact JSON; empty if none
   std::uint64_t lamport = 0;
@@ -167,6 +172,8 @@ class timeline {
   bool has_actors() const { return has_actors_; }
   /// Whether the replicas are instances of `troupe::node`.
   bool has_nodes() const { return has_nodes_; }
+  /// Whether there are `actor` records. Each precedes its effects, unlike in the file.
+  bool has_user_actors() const { return has_user_actors_; }
   const trace_record* find(std::uint64_t id) const;
   const trace_record* cause_of(const trace_record& record) const { return find(record.cause); }
   /// The direct effects, in chronological order.
@@ -176,6 +183,7 @@ class timeline {
 
  private:
   void merge_records();
+  void move_actors_before_effects();
   void index_records();
   void link_processes();
   void link_nodes();
@@ -188,6 +196,7 @@ class timeline {
   std::map<std::string, std::string> names_;
   bool has_actors_ = false;
   bool has_nodes_ = false;
+  bool has_user_actors_ = false;
   std::vector<std::uint32_t> by_id_; ///< a hash table of positions plus one, with open addressing
   /// The positions of all effects, ordered by those of their causes, and where each cause's effects begin.
   std::vector<std::uint32_t> effects_, first_effect_;

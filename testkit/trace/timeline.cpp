@@ -46,8 +46,12 @@ timeline::timeline(std::vector<recording> files) : files_(std::move(files)) {
       has_nodes_ = has_nodes_ || record.type == "submitted" || record.type == "from_node";
     } else if (record.kind == event_kind::network) {
       has_network_causes = has_network_causes || (record.cause != 0 && record.line != 0);
+    } else if (record.kind == event_kind::actor) {
+      has_user_actors_ = true;
     }
   }
+  if (has_user_actors_)
+    move_actors_before_effects();
   // The simulator writes violations and some output of foreign replicas later than they occur.
   if (files_.size() > 1 || !has_actors_)
     std::ranges::stable_sort(records_, {}, &trace_record::begin);
@@ -87,6 +91,21 @@ void timeline::merge_records() {
   for (auto id = files_.size() * ids_per_file; auto& record : derived) {
     record.id = ++id;
     records_.push_back(std::move(record));
+  }
+}
+
+/// An `actor` record gets its id before its handler runs, and is written afterwards. So the records that the
+/// handler has caused directly precede it, with higher ids.
+void timeline::move_actors_before_effects() {
+  constexpr std::ptrdiff_t max_distance = 1000; // bounds the time for a file whose ids descend
+  for (auto record = records_.begin(); record != records_.end(); ++record) {
+    if (record->kind != event_kind::actor)
+      continue;
+    auto first = record;
+    while (first != records_.begin() && record - first < max_distance && std::prev(first)->id > record->id &&
+           std::prev(first)->begin == record->begin)
+      --first;
+    std::rotate(first, record, std::next(record));
   }
 }
 

@@ -6,6 +6,7 @@
 #include "app/trace/export/exporter.hpp"
 #include "protocol/utf8.hpp"
 #include "testkit/check/trace/requests.hpp"
+#include "testkit/trace/actor_records.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -77,6 +78,11 @@ const std::string& process_of(const trace_record& record) {
                                                                                          : record.from;
 }
 
+/// A user's actors of one name share a thread, because a run may have thousands of them.
+std::string thread_name(const trace_record& record) {
+  return record.kind == event_kind::actor ? fmt::format("{}#", without_number(record.to)) : record.to.str();
+}
+
 /// A short one-line title without the message content, such as `append_request from 0002`.
 std::string title_of(const trace_record& record) {
   std::string title;
@@ -86,6 +92,9 @@ std::string title_of(const trace_record& record) {
     break;
   case event_kind::network:
     title = title_of_network(record);
+    break;
+  case event_kind::actor:
+    title = fmt::format("{}: {}{}{}", record.to, record.outcome, record.type.empty() ? "" : " ", record.type);
     break;
   case event_kind::note:
     title = record.text.empty() ? record.event.str() : fmt::format("{}: {}", record.event, record.text);
@@ -123,7 +132,7 @@ class perfetto_exporter : public exporter {
     const auto* cause = has_arrow ? &from->second : nullptr;
     const bool is_network = record.kind == event_kind::network;
     const auto begin = is_network ? departure_of(record, cause) : record.begin;
-    const auto tid = is_network ? free_wire(pid, begin) : thread_of(pid, record.to);
+    const auto tid = is_network ? free_wire(pid, begin) : thread_of(pid, thread_name(record));
     const auto span = layout_slice({pid, tid, begin, record.end}, cause);
     write_slice(record, span);
     if (has_arrow)
@@ -261,7 +270,9 @@ class perfetto_exporter : public exporter {
     auto args = fmt::format(R"("id":{})", record.id);
     if (span.begin != record.begin)
       args += fmt::format(R"(,"begin_ns":{})", record.begin);
-    if (record.kind == event_kind::message)
+    if (record.kind == event_kind::actor)
+      args += fmt::format(R"(,"text":{})", quote_json(describe_handling(record)));
+    if (record.kind != event_kind::network)
       args += fmt::format(R"(,"waited_us":{},"from":{})", micros(record.begin - record.sent),
                           quote_json(record.from));
     if (record.content.size() > 2 && is_utf8(record.content)) // omit an empty object

@@ -47,7 +47,9 @@ std::string_view work_of(const trace_record& handler) {
 }
 
 bool is_request(const trace_record& record) {
-  return record.kind == event_kind::network ? is_client_id(record.from) : record.type == "submitted";
+  return record.kind == event_kind::network
+             ? is_client_id(record.from)
+             : record.kind == event_kind::message && record.type == "submitted";
 }
 
 std::string mid_in(const trace_record& reply) { return parse(reply.content)["reply"]["id"]["MID"].text; }
@@ -65,7 +67,9 @@ class walk {
   void follow(const trace_record& last) {
     auto remaining = run_.records().size(); // a corrupt file may have a cycle
     for (const auto* record = &last; record && reached_ > since_ && remaining-- > 0;) {
-      const auto* const cause = run_.cause_of(*record);
+      const auto* cause = run_.cause_of(*record);
+      if (cause && cause->kind == event_kind::actor && is_of_request_) // that has submitted another request
+        cause = nullptr;
       step(*record, cause);
       record = cause;
     }
@@ -74,6 +78,7 @@ class walk {
 
   /// Goes from the attempt that has succeeded through those that have led to it.
   void follow(const request& asked) {
+    is_of_request_ = true;
     const auto* made = &asked.decisive();
     follow_answer(*made);
     for (is_retrying_ = true; made != asked.attempts.data();)
@@ -256,6 +261,9 @@ class walk {
     if (record.kind == event_kind::message)
       charge_other_work(record, record.sent,
                         {"wake_up", late_wake_up, record.to, known_.name_of(record.replica)});
+    if (record.kind == event_kind::actor)
+      charge(record.sent, {"queue", "a message has waited for {}", keep(printable(record.to))},
+             known_.find(record.replica));
     if (!cause)
       return charge_gap(since_, is_request(record) ? later_request : unexplained);
     charge_passage(record, *cause);
@@ -297,11 +305,18 @@ class walk {
 
   /// From the end of the cause until the record was sent to its actor, or was seen on the network.
   void charge_passage(const trace_record& record, const trace_record& cause) {
-    if (cause.kind == event_kind::network)
+    if (record.kind == event_kind::actor && record.outcome == "timer")
+      charge(cause.end, {"timer", "{} has waited for its timer", keep(printable(record.to))},
+             known_.find(record.replica));
+    else if (record.kind == event_kind::actor && is_request(cause))
+      charge(cause.end, {"retry", "the request {}, which has failed", keep(printable(cause.mid))},
+             known_.find(cause.to));
+    else if (cause.kind == event_kind::network)
       charge_link(cause.from, cause.to, cause.begin);
     else if (record.kind == event_kind::network && record.from == cause.replica)
       charge_link(record.from, record.to, cause.end);
-    else if (record.kind == event_kind::message && cause.replica != record.replica)
+    else if (record.kind == event_kind::message && cause.kind != event_kind::actor &&
+             cause.replica != record.replica)
       charge_link(cause.replica, record.replica, cause.end);
     else if (record.from == "disk")
       charge(cause.end, {"sync", "the disk of {} has synced the log", known_.name_of(cause.replica)},
@@ -369,7 +384,9 @@ class walk {
                    : own_work(handler, replica),
           &replica);
     auto replies = run_.effects_of(handler);
-    std::erase_if(replies, [](const auto* effect) { return effect->type != "send_reply"; });
+    std::erase_if(replies, [](const auto* effect) {
+      return effect->kind != event_kind::message || effect->type != "send_reply";
+    });
     std::ranges::sort(replies, {}, &trace_record::id);
     for (auto n = replies.size() + 1; n > 0 && reached_ > from; --n) {
       const auto began = std::max(from, n > 1 ? replies[n - 2]->sent : from);
@@ -424,6 +441,7 @@ class walk {
   const trace_record* own_reply_ = nullptr;  ///< of the current attempt
   const replica_activity* waiter_ = nullptr; ///< to which the client has sent that
   bool is_retrying_ = false;                 ///< it is not the attempt that has succeeded
+  bool is_of_request_ = false;               ///< it explains a request's latency, and not an event
   std::vector<const replica_activity*> involved_;
   std::vector<part> parts_;
   std::map<std::string_view, time_by_mid> ahead_; ///< by the name of the replica

@@ -71,10 +71,12 @@ class invariant_checker {
   }
 
  private:
-  /// If the run has named a client's message as the cause, that comes first in the evidence.
+  /// If the run has named a client's message or a user's actor as the cause, that comes first in the
+  /// evidence.
   void on_violation(const trace_record& record, const trace_record* cause) {
     std::vector events{&record};
-    if (cause && cause->kind == event_kind::network && !cause->mid.empty() && cause->content.empty())
+    if (cause && (cause->kind == event_kind::actor ||
+                  (cause->kind == event_kind::network && !cause->mid.empty() && cause->content.empty())))
       events.insert(events.begin(), cause);
     report(fmt::format("violation recorded by the run: {}", record.text), std::move(events));
   }
