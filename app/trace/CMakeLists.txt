@@ -1,6 +1,7 @@
 # troupe-trace: inspects and exports traces.
 troupe_library(troupe_trace_program PRECOMPILE cli
   SOURCES
+    actor_path.cpp
     common.cpp
     diff.cpp
     explain.cpp

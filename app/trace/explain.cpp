@@ -3,6 +3,7 @@
 #include "actors/system/parallel.hpp"
 #include "app/command_line.hpp"
 #include "app/print.hpp"
+#include "app/trace/actor_path.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
 #include "app/trace_options.hpp"
@@ -88,12 +89,13 @@ void print_effects(const trace::timeline& timeline, const trace_record& record, 
       return;
     }
     app::print("  {:{}}{}\n", "", 2 * depth, app::lines{format_step(timeline, *effect, record.begin)});
-    if (effect->from != "timer") // a timer starts an unrelated chain
+    if (effect->from != "timer" && effect->outcome != "timer") // a timer starts an unrelated chain
       print_effects(timeline, *effect, depth + 1, remaining);
   }
 }
 
-exit_status explain_event(const trace::timeline& timeline, const trace_record& record) {
+exit_status explain_event(const trace::timeline& timeline, const trace::actor_paths& paths,
+                          const trace_record& record, bool is_verbose) {
   constexpr std::int64_t path_begin = 0;
   const auto violation = std::ranges::find(timeline.records(), "violation", &trace_record::event);
   if (violation != timeline.records().end() && &*violation == &record)
@@ -101,8 +103,19 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
       app::print("{}\n{}", describe(record), app::lines{trace::format_facts(facts)});
       return success;
     }
-  app::print("causes of #{}:\n", record.id);
+  const auto* const through_actors = paths.find(record);
+  if (through_actors) {
+    app::print("#{} {}\n", record.id, describe(record));
+    print_actor_path(timeline, *through_actors, record);
+  }
+  if (record.event == "violation")
+    print_duplicates(timeline, paths, record);
   const auto path = timeline.path_to(record);
+  if (through_actors && !is_verbose) {
+    app::print("--verbose lists all its causes and effects\n");
+    return success;
+  }
+  app::print("causes of #{}:\n", record.id);
   print_path(timeline, path, path_begin);
   app::print("that took {}\n", format_duration(record.begin - path.front()->begin));
   print_delays(trace::delay_finder(timeline).explain(record, path.front()->begin));
@@ -306,7 +319,8 @@ void print_last_seen(const trace::timeline& timeline, const std::vector<const tr
 /// Returns false if no record mentions the request.
 /// @param asked  null if neither a receipt nor a reply is recorded
 bool explain_request(const trace::timeline& timeline, const trace::delay_finder& finder,
-                     const trace::request* asked, const explain_options& options) {
+                     const trace::actor_paths& paths, const trace::request* asked,
+                     const explain_options& options) {
   const auto mids = asked ? asked->mids() : std::vector{options.id};
   const auto related = related_records(timeline, mids, options.client);
   if (related.empty())
@@ -323,8 +337,11 @@ bool explain_request(const trace::timeline& timeline, const trace::delay_finder&
     app::print("its command: {}\n", format_command(*asked));
   if (has_succeeded && asked->is_typed && !asked->decisive().text.empty())
     app::print("its reply: {}\n", asked->decisive().text);
+  const auto* const on_path = paths.first_record_of(options.id);
+  if (on_path)
+    print_actor_path(timeline, *paths.find(*on_path), *on_path);
   print_leadership_changes(timeline, related);
-  if (has_succeeded && timeline.has_actors() && !options.is_verbose) {
+  if ((has_succeeded || on_path) && timeline.has_actors() && !options.is_verbose) {
     app::print("--verbose lists its {} events\n", related.size());
     return true;
   }
@@ -336,6 +353,10 @@ bool explain_request(const trace::timeline& timeline, const trace::delay_finder&
 }
 
 const trace_record* find_event(const trace::timeline& timeline, std::string_view digits) {
+  if (digits == "violation") {
+    const auto found = std::ranges::find(timeline.records(), "violation", &trace_record::event);
+    return found == timeline.records().end() ? nullptr : &*found;
+  }
   digits.remove_prefix(digits.starts_with('#') ? 1 : 0);
   std::uint64_t id = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), id);
@@ -346,7 +367,8 @@ const trace_record* find_event(const trace::timeline& timeline, std::string_view
 exit_status explain(const explain_options& options) {
   const auto& timeline = options.input.read();
   const auto* const event = options.client.empty() ? find_event(timeline, options.id) : nullptr;
-  if (!options.is_event) {
+  const trace::actor_paths paths(timeline);
+  if (!options.is_event && !(event && options.id == "violation")) {
     auto finder = in_background([&] { return trace::delay_finder(timeline); });
     const trace::request_list requests(timeline);
     const auto found = find_requests(requests, {options.id, options.client});
@@ -358,11 +380,11 @@ exit_status explain(const explain_options& options) {
         app::print("  --client {}  {}\n", shell_word(asked->client), format_command(*asked));
       return bad_input;
     }
-    if (explain_request(timeline, finder.get(), found.empty() ? nullptr : found.front(), options))
+    if (explain_request(timeline, finder.get(), paths, found.empty() ? nullptr : found.front(), options))
       return success;
   }
   if (event)
-    return explain_event(timeline, *event);
+    return explain_event(timeline, paths, *event, options.is_verbose);
   app::print("no event or request matches {}\n", options.id);
   return not_found;
 }
@@ -372,11 +394,14 @@ exit_status explain(const explain_options& options) {
 void add_explain(CLI::App& app, exit_status& status) {
   auto options = std::make_shared<explain_options>();
   auto* command = app::add_subcommand(app, "explain", "Show the causes and effects of an event or request");
-  command->add_option("id", options->id, "Request MID or event id")->required();
+  command->add_option("id", options->id, "Request MID, event id, or `violation` for the first one")
+      ->required();
   auto* event = command->add_flag("--event", options->is_event, "The id is that of an event");
   command->add_option("--client", options->client, "The client, if several sent a request with this MID")
       ->excludes(event);
-  command->add_flag("--verbose", options->is_verbose, "Also list the events of a request that was answered");
+  command->add_flag(
+      "--verbose", options->is_verbose,
+      "Also list the events of a request that was answered, and those between the steps of your own actors");
   app::add_trace_options(*command, options->input);
   command->callback([options, &status] { status = explain(*options); });
 }

@@ -41,6 +41,7 @@ troupe_library(troupe_transactions
 # Finds the requests in a trace, checks Raft's invariants, and explains delays and failures. No socket, thread or CAF.
 troupe_library(troupe_trace_check INSTALL
   SOURCES
+    trace/actor_paths.cpp
     trace/client_attempts.cpp
     trace/client_history.cpp
     trace/completeness.cpp
