@@ -3,6 +3,7 @@ troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/viewer.html viewer.cpp
   HEADER app/web/report/page.hpp NAMESPACE troupe::web FUNCTION viewer)
 troupe_library(troupe_web
   SOURCES
+    report/actor_paths.cpp
     report/contents.cpp
     report/leaders.cpp
     report/operations.cpp

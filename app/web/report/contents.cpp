@@ -3,6 +3,7 @@
 #include "actors/json/writer.hpp"
 #include "actors/system/parallel.hpp"
 #include "app/web/report/pack.hpp"
+#include "testkit/trace/actor_records.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -41,7 +42,7 @@ class tag_rows {
 
 struct chunk {
   std::string script, filter;
-  tag_rows terms, clients, decisions;
+  tag_rows terms, clients, decisions, keys;
 };
 
 /// Calls `visit` with the rest of the text after each occurrence of the prefix.
@@ -99,6 +100,9 @@ chunk format_chunk(const trace::timeline& timeline, std::size_t number) {
     });
     for_each_after(R"("client":")", json,
                    [&](std::string_view rest) { result.clients.add(until_closing_quote(rest), row); });
+    if (record.kind == trace::event_kind::actor)
+      for (const auto& value : trace::values_in(record))
+        result.keys.add(value, row);
     for (std::size_t count = 0; const auto& sentence : trace::describe_decisions(record)) {
       const auto& made = record.decisions[count++];
       const std::string_view act = trace::name_of(made.what), reason = trace::name_of(made.why.kind);
@@ -120,6 +124,7 @@ std::string format_tags(const std::vector<chunk>& chunks) {
     next.terms.append_to(by_tag, "term");
     next.clients.append_to(by_tag, "client");
     next.decisions.append_to(by_tag, "type");
+    next.keys.append_to(by_tag, "key");
   }
   std::vector<column> columns;
   columns.reserve(by_tag.size());

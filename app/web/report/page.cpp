@@ -215,6 +215,7 @@ tables fill_tables(const trace::timeline& timeline, const trace::request_list& r
   add_leaders(data, timeline, leaders);
   add_pauses(data, timeline, finder.known());
   add_carried_values(data, timeline);
+  add_actor_paths(data, timeline);
   add_operations(data, timeline, requests, finder);
   return data;
 }

@@ -47,6 +47,9 @@ void add_pauses(tables& out, const trace::timeline& timeline, const trace::outag
 /// Adds the values of clients that each message carries.
 void add_carried_values(tables& out, const trace::timeline& timeline);
 
+/// Adds the messages of a user's own actors, and the paths through them. Adds no column if there are none.
+void add_actor_paths(tables& out, const trace::timeline& timeline);
+
 /// A set of (client, MID) pairs.
 using operation_ids = std::set<std::pair<std::string, std::string>>;
 

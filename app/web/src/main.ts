@@ -1,11 +1,12 @@
 // The trace viewer's entry point. Loads the embedded trace and connects the components.
 
-import { elections, failed, faults, unanswered, type Bookmark } from "./model/bookmarks";
+import { committedTwice, elections, failed, faults, unanswered, type Bookmark } from "./model/bookmarks";
 import type { AxisKind } from "./model/axis";
 import { firstViolation } from "./model/failure";
 import { focusOn } from "./model/focus";
 import type { Operation } from "./model/operations";
 import { parseQuery, soughtAmong } from "./model/query";
+import { Kind } from "./model/records";
 import { requestsIn, slowestRequests, slowView } from "./model/requests";
 import { Trace } from "./model/trace";
 import { bestViews, latestView, readableRange, sentenceBookmark, type NamedView } from "./model/views";
@@ -46,6 +47,7 @@ async function main(): Promise<void> {
     axis: "time", from: trace.first, to: trace.last, cursor: violation?.time ?? trace.last, selected: -1, request: -1, expanded: new Set(), query: "",
   });
   document.body.classList.toggle("foreign", trace.isForeign);
+  document.body.classList.toggle("own-actors", trace.actorPaths.tracks.length > 0);
   renderLegend(find("#legend"), trace, readTheme()); // must come first: the lanes take the remaining height
   const timeline = new Timeline(trace, store, find<HTMLCanvasElement>("#lanes"));
   const address = new Address(trace, store);
@@ -97,6 +99,7 @@ async function main(): Promise<void> {
   const toFault = bookmarks.add("Faults", "f", faults(trace));
   const toUnanswered = bookmarks.add("No reply", "u", unanswered(trace));
   const toFailed = bookmarks.add("Failed", "x", failed(trace));
+  const toDuplicate = bookmarks.add("Twice", "d", committedTwice(trace));
   const axisChoice = find<HTMLSelectElement>("#axis-kind");
   const showAxis = (axis: AxisKind) => timeline.show(store.current.from, store.current.to, axis);
   axisChoice.addEventListener("change", () => showAxis(axisChoice.value as AxisKind));
@@ -174,6 +177,7 @@ async function main(): Promise<void> {
     { keys: ["f", "F"], label: "next and previous fault", action: (e) => toFault(e.key === "f" ? 1 : -1) },
     { keys: ["u", "U"], label: "next and previous request without a reply", action: (e) => toUnanswered(e.key === "u" ? 1 : -1) },
     { keys: ["x", "X"], label: "next and previous failed request", action: (e) => toFailed(e.key === "x" ? 1 : -1) },
+    { keys: ["d", "D"], label: "next and previous command that your actors had committed twice", action: (e) => toDuplicate(e.key === "d" ? 1 : -1) },
     { keys: ["s", "S"], label: "next and previous of the slowest requests", action: (e) => toSlow(e.key === "s" ? 1 : -1) },
     { keys: ["v"], label: "go to the failure", action: () => void jumpToViolation() },
     { keys: ["/"], label: "search", action: () => searchBox.focus() },
@@ -214,6 +218,7 @@ function listenToPointer(trace: Trace, store: ViewStore, timeline: Timeline, sel
     const operation = operationAt(scene, x, y);
     if (operation) return { row: trace.operations.firstRowOf(operation), operation, label: `${summaryOf(operation, 12)} from ${operation.client}` };
     const row = rowAt(scene, x, y);
+    if (row >= 0 && trace.kind(row) === Kind.actor) return { row, label: `${abbreviate(trace.row(row).to, 30)} ${titleOf(trace.row(row))}` };
     return { row, label: row < 0 ? "" : abbreviate(noteText(trace, row), 100) || titleOf(trace.row(row)) };
   };
   canvas.addEventListener("click", (event) => {

@@ -27,7 +27,7 @@ export interface Report {
   records: Record<string, any>[];
 }
 
-function makeReport(trace: string): Report {
+export function makeReport(trace: string): Report {
   const page = trace.replace(/\.jsonl$/, ".html");
   run("troupe-trace", "html", trace, "-o", page);
   const lines = readFileSync(trace, "utf8").trim().split("\n").slice(1);

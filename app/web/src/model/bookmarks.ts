@@ -82,6 +82,14 @@ export function unanswered(trace: Trace): Bookmark[] {
   return trace.operations.all.filter((op) => op.outcome === Outcome.unanswered && !op.isReplyUntraced).map((op) => requestBookmark(trace, op));
 }
 
+/** The retries of a user's actors that have led to a second entry. Each shows the whole path of its client. */
+export function committedTwice(trace: Trace): Bookmark[] {
+  return trace.actorPaths.duplicates.map(({ row, text }) => {
+    const path = trace.actorPaths.find(row)!;
+    return { time: trace.begin[row], row, label: text, range: [trace.begin[path[0].row], trace.begin[path.at(-1)!.row]] };
+  });
+}
+
 /** The requests whose last reply is an error, such as a node's timeout. */
 export function failed(trace: Trace): Bookmark[] {
   return trace.operations.all.filter((op) => op.outcome === Outcome.failed).map((op) => requestBookmark(trace, op));

@@ -28,7 +28,8 @@ export function causalCone(trace: Records, row: number): CausalCone {
   let truncated = false;
   while (queue.length > 0 && !truncated) {
     for (const effect of trace.effectsOf(queue.shift()!)) {
-      if (seen.has(effect) || trace.row(effect).from === "timer") continue;
+      const { from, outcome } = trace.row(effect);
+      if (seen.has(effect) || from === "timer" || outcome === "timer") continue;
       truncated = effects.length >= maxEffects;
       if (truncated) break;
       seen.add(effect);

@@ -12,6 +12,8 @@ export function firstViolation(trace: Trace): Bookmark | undefined {
   const { culprit } = trace.operations;
   const row = rows.at(-1) ?? culprit?.attempts.at(-1)?.row ?? -1;
   const time = row >= 0 ? trace.begin[row] : trace.last;
+  const path = row >= 0 ? trace.actorPaths.find(row, trace.operations.findByRow(row)) : undefined;
+  if (path) return { time, row, label, range: [Math.min(time, trace.begin[path[0].row]), time] };
   if (!trace.isForeign) {
     const latency = culprit && culprit.done !== Infinity ? culprit.done - culprit.call : 0;
     return { time, row, label, range: centred(time, Math.max(electionSpan(trace), 4 * latency)) };

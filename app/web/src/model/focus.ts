@@ -1,5 +1,6 @@
 // What the timeline emphasizes for a selected event.
 
+import type { ActorPath } from "./actor_paths";
 import { causalCone, type CausalCone } from "./causal_cone";
 import { isWrite, type Operation } from "./operations";
 import type { Trace } from "./trace";
@@ -12,7 +13,9 @@ export interface Focus {
   operation?: Operation;
   /** The value of the selected write, or else the one that a wrong reply is about. */
   value?: FollowedValue;
-  /** Whether the row is in the cone, or a part of the operation. */
+  /** The way through the user's own actors on which the event or its operation lies. */
+  path?: ActorPath;
+  /** Whether the row is in the cone or on the path, or a part of the operation. */
   has(row: number): boolean;
 }
 
@@ -30,5 +33,7 @@ export function focusOn(trace: Trace, selected: number, chosen?: Operation): Foc
   const cone = causalCone(trace, selected);
   // The causes of a reply are only its critical path. The effects of the request add the rest of the operation.
   const cones = [cone, ...(operation?.attempts.slice(-4) ?? []).map((attempt) => causalCone(trace, attempt.row))];
-  return { cone, operation, has: (row) => cones.some((c) => c.has(row)) };
+  const path = trace.actorPaths.find(selected, operation);
+  const steps = new Set(path?.map(({ row }) => row));
+  return { cone, operation, path, has: (row) => steps.has(row) || cones.some((c) => c.has(row)) };
 }

@@ -198,7 +198,7 @@ export class Operations {
   /** The operations whose requests or replies this row has. */
   allInRow(row: number): Operation[] {
     const { kind, from, to, mid } = this.trace.row(row);
-    const client = kind === Kind.network ? [from, to].find(isClient) : undefined;
+    const client = kind === Kind.network ? [from, to].find(isClient) : kind === Kind.actor ? to : undefined;
     const sent = client === undefined ? undefined : this.find(client, mid);
     return this.byRow.get(row) ?? (sent ? [sent] : []);
   }

@@ -101,6 +101,7 @@ async function orTagged(trace: Trace, tags: string[], marks: Marks): Promise<Mar
 const filters: Record<Field, (trace: Trace, value: string) => Condition | Promise<Condition>> = {
   async type(trace, value) {
     const marks = anyColumn(trace, ["type", "inner"], equalTo(value));
+    for (const row of trace.actorPaths.rows) if (["actor", trace.row(row).outcome].includes(value.toLowerCase())) marks[row] = 1;
     if (trace.operations.all.some((op) => op.fields && equalTo(value)(op.kind))) {
       const literal = `"command":["${inJson(value)}",`;
       return { marks, text: { literal, pattern: new RegExp(escaped(literal), "gi") } };
@@ -109,13 +110,15 @@ const filters: Record<Field, (trace: Trace, value: string) => Condition | Promis
     return { marks: marks.includes(1) ? marks : await orTagged(trace, [`type:${value}`], marks) };
   },
   term: async (trace, value) => ({ marks: await orTagged(trace, [`term:${Number(value)}`], new Uint8Array(trace.count)) }),
-  key(trace, value) {
+  async key(trace, value) {
     const key = keyOf(trace, value);
     const found = trace.operations.all.filter((op) => op.keys.some(key.test));
     const mids = new Set(found.flatMap((op) => op.mids));
     const marks = anyColumn(trace, ["mid"], (mid) => mids.has(mid));
     for (let row = marks.indexOf(1); row >= 0; row = marks.indexOf(1, row + 1)) // another client may use the same MID
       marks[row] = Number(trace.operations.findByRow(row)?.keys.some(key.test) ?? false);
+    if (trace.actorPaths.rows.length > 0)
+      for (const rows of await trace.searchIndex.tagged((tag) => tag.startsWith("key:") && key.test(tag.slice("key:".length)))) for (const row of rows) marks[row] = 1;
     // The key is the first argument of a command such as `["SET","key","value"]`.
     if (!found.some((op) => op.fields)) return { marks, text: key.after('","', '"command":\\["[^"\\n]*') };
     // In a typed command, it is any of `"keys":["1","tea"]`.
@@ -123,7 +126,9 @@ const filters: Record<Field, (trace: Trace, value: string) => Condition | Promis
   },
   async client(trace, value) {
     const ids = [value, ...Object.keys(trace.header.names).filter((id) => equalTo(value)(trace.nameOf(id)))];
-    return { marks: await orTagged(trace, ids.map((id) => `client:${inJson(id)}`), onNetwork(trace, equalTo(value))) };
+    const isNamed = equalTo(value);
+    const marks = trace.actorPaths.mark(onNetwork(trace, isNamed), ({ machine, senderMachine }) => isNamed(machine) || isNamed(senderMachine));
+    return { marks: await orTagged(trace, ids.map((id) => `client:${inJson(id)}`), marks) };
   },
   mid(trace, value) {
     const mid = midOf(trace, value);
@@ -134,10 +139,12 @@ const filters: Record<Field, (trace: Trace, value: string) => Condition | Promis
   },
   replica(trace, value) {
     const isNamed = equalTo(trace.nameOf(value.toUpperCase()));
-    return { marks: orOnReplica(trace, isNamed, onNetwork(trace, isNamed)) };
+    return { marks: trace.actorPaths.mark(orOnReplica(trace, isNamed, onNetwork(trace, isNamed)), ({ machine }) => isNamed(machine)) };
   },
   actor(trace, value) {
-    const [marks, isNet, kinds] = [anyColumn(trace, ["to"], equalTo(value)), equalTo(value)("net"), trace.int32Column("kind")];
+    // A user's actor has a number, as in `gateway#7` and `action r12`. Either part of the latter finds it.
+    const isNamed = (name: string) => [name, name.replace(/#\d+$/, ""), ...(/^action r\d+$/.test(name) ? name.split(" ") : [])].some(equalTo(value));
+    const [marks, isNet, kinds] = [anyColumn(trace, ["to"], isNamed), equalTo(value)("net"), trace.int32Column("kind")];
     for (let row = 0; row < marks.length; ++row) if (kinds[row] === Kind.network) marks[row] = Number(isNet);
     return { marks };
   },
@@ -148,6 +155,7 @@ function wordCondition(trace: Trace, word: string): Condition {
   const hasWord = containing(word);
   const marks = orOnReplica(trace, hasWord, anyColumn(trace, ["type", "inner", "outcome", "mid", "from", "to"], hasWord));
   for (const row of trace.int32Column("note_row")) if (hasWord(trace.noteOf(row))) marks[row] = 1;
+  trace.actorPaths.mark(marks, ({ machine, text }) => hasWord(machine) || hasWord(text));
   // The contents have a typed command in two parts, and escape the quotes of a typed value.
   for (const op of trace.operations.all) if (op.fields && [commandOf(op), op.result].some(hasWord)) for (const { row } of op.attempts) marks[row] = 1;
   const named = /^#?\d+$/.test(word) ? trace.rowOfId(Number(word.replace("#", ""))) : -1;

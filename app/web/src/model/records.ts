@@ -8,6 +8,8 @@ export enum Kind {
   message,
   network,
   note,
+  /** One of the user's own actors has handled something. The row's `outcome` says what. */
+  actor,
 }
 
 /** The actors in display order. Only a node has the last two. */
@@ -113,6 +115,9 @@ export class Records {
     this.networkTimes = this.timesOnNetwork();
   }
 
+  hasColumn(name: string): boolean {
+    return this.columns.has(name);
+  }
   int32Column(name: string): Int32Array {
     return this.columns.get(name) as Int32Array;
   }

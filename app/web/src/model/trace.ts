@@ -1,5 +1,6 @@
 // The viewer's model of a trace: the records and the data derived from them.
 
+import { ActorPaths } from "./actor_paths";
 import { Arrows } from "./arrows";
 import { Leaders, readPauses } from "./leaders";
 import { Logs } from "./logs";
@@ -20,6 +21,7 @@ export class Trace extends Records {
   readonly clients = [...this.operations.clientRows.keys()].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
   readonly faults = [...findFaults(this), ...this.pauses.map(pauseFault), ...scriptFaults(this)].sort((a, b) => a.from - b.from);
   readonly arrows = new Arrows(this, this.faults, this.operations.foldedRows);
+  readonly actorPaths = new ActorPaths(this);
   readonly output = outputOf(this);
 
   static async read(source: Source): Promise<Trace> {

@@ -11,8 +11,9 @@ import type { State } from "../model/states";
 import { isClient, Kind, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
 import { indentContent } from "../model/typed_values";
-import { formatDuration, formatTime, indentJson, shortNames } from "../format";
+import { abbreviate, formatDuration, formatTime, indentJson, shortNames } from "../format";
 import type { View } from "../view";
+import { duplicateList, pathList } from "./actor_paths";
 import { element, definitionList, linkList } from "./dom";
 import { outputList, scrollOutput } from "./output";
 import { describeRequest, requestList } from "./request";
@@ -64,7 +65,7 @@ export class Details {
     return [...this.decisionList(title, decisions.slice(0, maxDecisions)), hint];
   }
 
-  private async event({ selected: row, request }: View, { cone, operation }: Focus): Promise<HTMLElement[]> {
+  private async event({ selected: row, request }: View, { cone, operation, path }: Focus): Promise<HTMLElement[]> {
     const { trace } = this;
     const record = trace.row(row);
     const [contents, reasons] = await Promise.all([trace.contents(row), reasonsOf(trace, row)]);
@@ -75,12 +76,17 @@ export class Details {
       ...(request >= 0 && this.slowest.includes(described) ? requestList(trace, "The slowest requests (s, S)", this.slowest, described, this.actions.showSlow) : []),
       ...(carried.length > 1 ? requestList(trace, `The ${carried.length} requests of this event`, carried, described, (op) => this.actions.select(row, op)) : []),
     ];
+    const select = (other: number) => this.actions.select(other);
+    const steps = pathList(trace, path, row, select);
     const note = noteText(trace, row);
     const isRequestFirst = request >= 0;
     return [
       ...(this.isViolationRow(row) && !trace.isForeign ? [element("p", "violation", this.violation!.label)] : []),
+      ...(this.isViolationRow(row) || (record.kind === Kind.note && record.type === "violation") ? duplicateList(trace, row, select) : []),
       element("h2", "", titleOf(record)),
+      ...(record.kind === Kind.actor && trace.actorPaths.handling(row).text ? [element("pre", "content", trace.actorPaths.handling(row).text)] : []),
       ...(isRequestFirst ? requestParts : []),
+      ...steps,
       ...contents.decisions.map((sentence) => element("p", "decision", sentence)),
       ...this.decisionList("At the receiver", reasons.receiver),
       ...this.decisionList("Why it was sent", reasons.sender),
@@ -125,7 +131,17 @@ export class Details {
     return record.end > record.begin ? `${place}, delivered after ${formatDuration(record.end - record.begin)}` : `${place}, delivered`;
   }
 
+  private handlingFields(record: Row): HTMLElement {
+    const { machine, senderMachine } = this.trace.actorPaths.handling(record.row);
+    const fields: [string, string][] = [
+      ["time", formatTime(record.begin)], ["location", `${machine} / ${record.to}`], ["from", [senderMachine, record.from].filter(Boolean).join(" / ")],
+      ["queued", formatDuration(record.begin - record.sent)], ["MID", record.mid],
+    ];
+    return definitionList(fields.filter(([, value]) => value));
+  }
+
   private fields(record: Row): HTMLElement {
+    if (record.kind === Kind.actor) return this.handlingFields(record);
     const where = record.kind === Kind.network ? `${record.from} → ${record.to}` : record.kind === Kind.message ? `${this.trace.replicas[record.replica]} / ${record.to}` : (this.trace.replicas[record.replica] ?? "cluster");
     const time = record.kind === Kind.note && record.sent < record.begin ? `between ${formatTime(record.sent)} and ${formatTime(record.begin)}` : formatTime(record.begin);
     const fields: [string, string][] = [["time", time], ["location", where]];
@@ -180,6 +196,7 @@ export class Details {
 function locationOf(trace: Trace, record: Row): string {
   const names = shortNames(trace.replicas, 10);
   if (record.kind === Kind.network) return [record.from, record.to].map((end) => names[trace.replicas.indexOf(end)] ?? end).join("→");
+  if (record.kind === Kind.actor) return `${names[record.replica] ?? trace.actorPaths.handling(record.row).machine}/${abbreviate(record.to, 20)}`;
   return record.replica < 0 ? "cluster" : `${names[record.replica]}${record.kind === Kind.message ? `/${record.to}` : ""}`;
 }
 
@@ -191,6 +208,7 @@ export function noteText(trace: Trace, row: number): string {
 }
 
 export function titleOf(record: Row): string {
+  if (record.kind === Kind.actor) return `${record.outcome === "late" ? "late response" : record.outcome}${record.type && `: ${abbreviate(record.type, 60)}`} #${record.id}`;
   const name = record.inner ? `${record.type}: ${record.inner}` : record.type;
   return `${record.outcome && record.outcome !== "sent" ? `${record.outcome} ` : ""}${name} #${record.id}`;
 }

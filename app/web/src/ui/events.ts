@@ -1,7 +1,8 @@
 // Draws the messages that actors handled: as glyphs, or as a histogram if they are too dense.
 
+import type { Track } from "../model/actor_paths";
 import { lowerBound } from "../model/sorted";
-import { actorY, sizes, type Lane } from "./layout";
+import { actorY, sizes } from "./layout";
 import { faded, type Scene } from "./timeline";
 import { categoryColour, categoryOf, type Category } from "./theme";
 
@@ -9,22 +10,21 @@ const pixelsPerEvent = 3;
 const pixelsPerBin = 3;
 
 export function drawEvents(scene: Scene): void {
-  const { actors } = scene.trace;
   for (const lane of scene.layout.lanes) {
-    if (lane.expanded) actors.forEach((_, actor) => drawTrack(scene, lane, [actor]));
-    else drawTrack(scene, lane, actors.map((_, actor) => actor));
+    const tracks = scene.trace.tracks[lane.replica];
+    if (lane.expanded) tracks.forEach((track, actor) => drawTrack(scene, [track], actorY(lane, actor), sizes.actor));
+    else drawTrack(scene, tracks, actorY(lane, 0), lane.bottom - lane.body - lane.output - lane.ownActors);
   }
 }
 
-function drawTrack(scene: Scene, lane: Lane, actorIndexes: number[]): void {
-  const { ctx, theme, view, trace, x, width } = scene;
-  const y = actorY(lane, actorIndexes[0]);
+/** Draws these tracks on one line. */
+export function drawTrack(scene: Scene, tracks: Track[], y: number, height: number): void {
+  const { ctx, theme, view, x, width } = scene;
   ctx.fillStyle = theme.line;
   ctx.fillRect(0, Math.round(y), width, 1);
-  const tracks = actorIndexes.map((actor) => trace.tracks[lane.replica][actor]);
   const inView = tracks.reduce((n, t) => n + lowerBound(t.times, view.to) - lowerBound(t.times, view.from), 0);
   if (inView === 0) return;
-  if (inView * pixelsPerEvent > width) return drawHistogram(scene, tracks.map((t) => t.times), y, lane.expanded ? sizes.actor : lane.bottom - lane.body - lane.output);
+  if (inView * pixelsPerEvent > width) return drawHistogram(scene, tracks.map((t) => t.times), y, height);
   for (const t of tracks) {
     const end = lowerBound(t.times, view.to);
     for (let i = lowerBound(t.times, view.from); i < end; ++i) {
@@ -79,6 +79,12 @@ function shape(ctx: CanvasRenderingContext2D, category: Category, x: number, y: 
       ctx.moveTo(x, y - s * 1.2);
       ctx.lineTo(x + s * 1.2, y + s);
       ctx.lineTo(x - s * 1.2, y + s);
+      ctx.closePath();
+      return;
+    case "own":
+      ctx.moveTo(x, y + s * 1.2);
+      ctx.lineTo(x + s * 1.2, y - s);
+      ctx.lineTo(x - s * 1.2, y - s);
       ctx.closePath();
       return;
     case "timer":

@@ -17,11 +17,13 @@ export class Gutter {
     this.element.replaceChildren();
     this.element.style.height = `${layout.height}px`;
     this.label("faults", layout.faultsTop, sizes.fault);
+    if (this.trace.actorPaths.tracks.length > 0) this.label("client actors", layout.clientsTop - sizes.ownActors, sizes.ownActors, "actor");
     shortNames(layout.clients, 10).forEach((name, i) => this.label(name, layout.clientsTop + i * sizes.client, sizes.client, "client"));
     for (const lane of layout.lanes) {
       if (this.trace.isForeign) this.label(this.trace.replicas[lane.replica], lane.top, sizes.band, "replica");
       else this.button(lane.replica, lane.expanded, lane.top);
       if (lane.output > 0) this.label("output", lane.bottom - lane.output, lane.output, "actor");
+      if (lane.ownActors > 0) this.label("your actors", lane.bottom - lane.ownActors, lane.ownActors, "actor");
       if (lane.expanded) this.trace.actors.forEach((actor, i) => this.label(actor.replace("_", " "), lane.body + i * sizes.actor, sizes.actor, "actor"));
     }
     if (focused) this.element.querySelector<HTMLElement>(`[data-replica="${focused}"]`)?.focus();

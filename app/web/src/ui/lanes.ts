@@ -4,10 +4,11 @@ import { maxArrows } from "../model/arrows";
 import type { CausalCone } from "../model/causal_cone";
 import { lowerBound } from "../model/sorted";
 import { Kind } from "../model/records";
+import { drawOwnActors, drawPath } from "./actor_paths";
 import { drawArrows, drawReceipts } from "./arrows";
 import { drawBands, drawFaultShading, drawPartitionSides, drawFaultRows, drawUncertainEnds } from "./bands";
 import { drawEvents, drawGlyph } from "./events";
-import { actorY, lineOf, outputY, rowY } from "./layout";
+import { actorY, lineOf, outputY, ownActorsY, rowY } from "./layout";
 import type { Scene } from "./timeline";
 import { drawOperations } from "./operations";
 import { drawOutput } from "./output";
@@ -26,9 +27,12 @@ export function drawLanes(scene: Scene, matches: readonly number[]): boolean {
   drawOperations(scene);
   drawCursor(scene);
   drawEvents(scene);
+  drawOwnActors(scene);
+  if (focus.path) drawPath(scene, focus.path);
   const arrowsOmitted = drawArrows(scene);
   if (matches.length > 0) drawMatches(scene, matches);
-  if (focus.cone) drawCone(scene, focus.cone);
+  // The causes of a step may lead to another request of the same batch, which would cross the path.
+  if (focus.cone && !focus.path?.some(({ row }) => row === scene.view.selected)) drawCone(scene, focus.cone);
   labels.draw(scene.theme);
   drawSelection(scene);
   return arrowsOmitted;
@@ -117,6 +121,11 @@ export function rowAt(scene: Scene, px: number, py: number): number {
     // By time, the events of one instant coincide. The first of them wins.
     if (d < distance - 0.1) [best, distance] = [row, d];
   };
+  trace.actorPaths.tracks.forEach(({ rows, times }, i) => {
+    const dy = ownActorsY(layout, i < trace.replicas.length ? i : -1) - py;
+    if (Math.abs(dy) <= hitRadius) for (let at = lowerBound(times, from); times[at] < to; ++at) consider(rows[at], (x(times[at]) - px) ** 2 + dy * dy);
+  });
+  if (best >= 0) return best;
   for (const lane of layout.lanes) {
     if (py < lane.top || py > lane.bottom) continue;
     if (lane.output > 0 && Math.abs(py - outputY(lane)) <= lane.output / 2) {

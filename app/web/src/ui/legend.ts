@@ -44,6 +44,7 @@ function messageItems(trace: Trace): Item[] {
     [true, "client", filled("client", '<rect x="2.6" y="2.6" width="6.8" height="6.8"/>')],
     [!trace.isForeign, "storage", filled("storage", '<path d="M6 1.6L10.6 10H1.4Z"/>')],
     [!trace.isForeign, "timer", tick("muted")],
+    [trace.actorPaths.tracks.length > 0, "your actors, and their path", filled("value", '<path d="M6 10.4L10.6 2H1.4Z"/>')],
     [true, "other", filled("muted", '<circle cx="6" cy="6" r="2.4"/>')],
     [has(DeliveryOutcome.lost, DeliveryOutcome.dead), "lost", stroked("error", '<path d="M0 6H17M13 2L21 10M21 2L13 10"/>')],
     [has(DeliveryOutcome.duplicated), "duplicated", stroked("replication", '<path d="M0 4H22M0 8H22"/>')],

@@ -74,7 +74,7 @@ export function termColour(theme: Theme, term: number): string {
 }
 
 /** Determines the colour and glyph of a message. */
-export type Category = "election" | "replication" | "client" | "storage" | "timer" | "other";
+export type Category = "election" | "replication" | "client" | "storage" | "timer" | "own" | "other";
 
 const categories: Record<string, Category> = {
   pre_vote_request: "election", pre_vote_reply: "election", vote_request: "election", vote_reply: "election",
@@ -95,6 +95,7 @@ const wrapperTypes = ["received", "outbound", "from_peer", "to_peers"];
 
 export function categoryOf(trace: Trace, row: number): Category {
   const { kind, type, inner, from, to } = trace.row(row);
+  if (kind === Kind.actor) return "own";
   if (kind === Kind.network && (isClient(from) || isClient(to))) return "client";
   // Foreign replicas choose their own names, but most take them from the paper.
   if (trace.isForeign) return /vote|elect/i.test(type) ? "election" : /append|heart|entr|commit|replic/i.test(type) ? "replication" : "other";
@@ -104,7 +105,7 @@ export function categoryOf(trace: Trace, row: number): Category {
 
 export function categoryColour(theme: Theme, category: Category): string {
   if (category === "timer" || category === "other") return theme.muted;
-  return theme[category];
+  return category === "own" ? theme.value : theme[category];
 }
 
 const patterns = new Map<string, CanvasPattern>();
