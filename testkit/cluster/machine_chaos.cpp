@@ -26,6 +26,8 @@ constexpr std::uint64_t action_rng_stream = 210;
 constexpr std::uint64_t fresh_start_interval = 8;
 constexpr std::size_t max_shrink_reruns = 500;
 constexpr std::size_t max_sequence_reruns = 3'000; // a single replica without faults is fast
+/// See `prefer_shorter`.
+constexpr std::size_t short_failure_size = 10, max_later_runs = 100, max_later_failures = 5;
 constexpr std::size_t confirming_reruns = 5;
 constexpr std::size_t max_report_line_bytes = 200;
 constexpr std::string_view sequence_prefix = "sequence:";
@@ -236,11 +238,34 @@ std::optional<finished_trial> shrink_as_sequence(const finished_trial& failed) {
 /// In a cluster, removing a request or a fault changes which of the others commit, and in which order. A bug
 /// in the state machine's logic therefore often shrinks further as a sequence. The whole run is tried too,
 /// because the cluster's shrinking may have removed commands that the shortest sequence needs.
-chaos_failure shrink_failure(const finished_trial& failed) {
+finished_trial shrink_failure(const finished_trial& failed) {
   auto best = shrink_trial(failed);
   for (const auto& sequence : std::array{shrink_as_sequence(best), shrink_as_sequence(failed)})
     if (sequence && sequence->run.size() < best.run.size())
       best = *sequence;
+  return best;
+}
+
+/// A failure of actors may depend on the timing of many actions, or on a setup in which snapshots are rare,
+/// so that little can be removed. If it stays long, this shrinks later runs that fail with the same name too.
+/// @param run_later  runs the seed at this distance after the next one
+finished_trial prefer_shorter(finished_trial best, std::size_t later_runs, std::size_t jobs,
+                              const std::function<finished_trial(std::size_t)>& run_later) {
+  if (!best.run.plan.has_own_actors() || best.run.size() <= short_failure_size || later_runs == 0)
+    return best;
+  const auto invariant = best.result.violated_invariant();
+  std::size_t failures = 0;
+  run_in_order(std::min(later_runs, max_later_runs), jobs, run_later, [&](const finished_trial& next) {
+    if (next.result.violated_invariant() != invariant)
+      return true;
+    if (auto other = shrink_failure(next); other.run.size() < best.run.size())
+      best = std::move(other);
+    return ++failures < max_later_failures && best.run.size() > short_failure_size;
+  });
+  return best;
+}
+
+chaos_failure report_shrunk(finished_trial best) {
   blame_nondeterminism(best.run, best.result);
   const auto path = create_trace_in_directory(best.run.plan.seed);
   if (!path.empty())
@@ -270,19 +295,23 @@ std::optional<chaos_failure> run_chaos(const chaos_options& options) {
   std::optional<finished_trial> failed;
   chaos::reply_counts replies;
   std::size_t completed = 0;
-  run_in_order(is_replay ? 1 : options.runs, options.jobs == 0 ? core_count() : options.jobs, run_seed,
-               [&](finished_trial next) {
-                 chaos::add_counts(replies, next.result.replies);
-                 completed += next.result.completed;
-                 if (!next.result.passed())
-                   failed = std::move(next);
-                 return !failed;
-               });
+  const auto jobs = options.jobs == 0 ? core_count() : options.jobs;
+  run_in_order(is_replay ? 1 : options.runs, jobs, run_seed, [&](finished_trial next) {
+    chaos::add_counts(replies, next.result.replies);
+    completed += next.result.completed;
+    if (!next.result.passed())
+      failed = std::move(next);
+    return !failed;
+  });
   if (options.on_summary)
     options.on_summary(chaos::describe(replies));
-  if (failed)
-    return is_replay ? make_failure(failed->run, failed->result, failed->trace_path)
-                     : shrink_failure(*failed);
+  if (failed && is_replay)
+    return make_failure(failed->run, failed->result, failed->trace_path);
+  if (failed) {
+    const std::size_t done = failed->run.plan.seed - options.seed + 1;
+    return report_shrunk(prefer_shorter(shrink_failure(*failed), options.runs - done, jobs,
+                                        [&](std::size_t run) { return run_seed(done + run); }));
+  }
   if (options.action && !is_replay && completed == 0) {
     const std::string violation = "there is something to verify: no action has had a command executed";
     return chaos_failure{options.seed, "", violation, violation};

@@ -70,12 +70,12 @@ struct chaos_failure {
 };
 
 /// Runs the state machine in random clusters of nodes, under random faults. Stops at the first run that
-/// fails, and shrinks it. Returns nullopt if all runs pass. Exceptions from `make_state` and `make_command`
-/// propagate. It is a failure too if the actions of all runs have had no command executed. If
+/// fails, and shrinks it. With your own actors, a failure that stays long may give way to a shorter one of
+/// the same name from a later run. Returns nullopt if all runs pass. Exceptions from `make_state` and
+/// `make_command` propagate. It is a failure too if the actions of all runs have had no command executed. If
 /// `TROUPE_TRACE_DIR` is set, each run leaves a trace there, and so does the shrunk one.
 /// @throws usage_error if a function is missing, `runs` is 0, a version is invalid, `keep` is malformed, or
-/// `test_cluster::submit`
-///         rejects a command
+///         `test_cluster::submit` rejects a command
 std::optional<chaos_failure> run_chaos(const chaos_options& options);
 
 } // namespace troupe::testkit
