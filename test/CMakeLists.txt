@@ -116,6 +116,18 @@ endforeach()
 target_link_libraries(example_auction_test PRIVATE doctest::doctest)
 set_target_properties(example_auction_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON) # it configures doctest
 
+# Examples with actors of their own must not see Troupe's settings for CAF, which the precompiled header has.
+foreach(example config_mistakes config_test)
+  troupe_test_helper(example_${example} ../docs/examples/${example}.cpp troupe_testkit)
+  set_target_properties(example_${example} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+endforeach()
+add_test(NAME "example config_test" COMMAND example_config_test)
+foreach(mistake retry gap wrong_client stale_read timer race)
+  add_test(NAME "example config_mistakes ${mistake}" COMMAND example_config_mistakes ${mistake})
+endforeach()
+# With CAF 0.17, the first run from this seed needs a burst of ten actions.
+add_test(NAME "a failure of actors that stays long gives way to a shorter one" COMMAND example_config_mistakes stale_read 3001)
+
 # Real nodes, on loopback. scripts/node-faults and scripts/bench run tally_node.
 if(TARGET troupe_node)
   troupe_test(test_node IO_BOUND LIBRARIES troupe_node RUNS untidy_node)
@@ -149,6 +161,12 @@ if(TARGET troupe_node)
   troupe_test_helper(example_bank_conversion ../docs/examples/bank_conversion.cpp troupe_node)
   add_test(NAME "examples auction_node and bank_conversion upgrade real nodes"
     COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/docs/upgrades_test.py $<TARGET_FILE_DIR:example_auction_node>)
+  troupe_test_helper(example_config_node ../docs/examples/config_node.cpp troupe_node)
+  set_target_properties(example_config_node PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  add_test(NAME "example config_node"
+    COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/docs/config_node_test.py $<TARGET_FILE:example_config_node>)
+  set_tests_properties("example config_node" PROPERTIES TIMEOUT 120)
+  list(APPEND caf_applications "example config_node")
   add_test(NAME "example journal" COMMAND example_journal)
   add_test(NAME "example caf_client" COMMAND example_caf_client)
   list(APPEND caf_applications "example caf_client")
@@ -173,6 +191,11 @@ target_link_libraries(bench_trace PRIVATE troupe_sim_program troupe_child_proces
 target_compile_options(bench_trace PRIVATE $<$<CONFIG:Release>:-O1>)
 troupe_precompile(bench_trace caf)
 add_dependencies(bench_trace troupe-replica)
+
+# What a user's actors cost in chaos runs, for scripts/bench actors.
+add_executable(bench_actors EXCLUDE_FROM_ALL bench/actors.cpp)
+target_link_libraries(bench_actors PRIVATE troupe_testkit troupe_options)
+target_include_directories(bench_actors PRIVATE ../docs/examples)
 
 # The calls of the library, for scripts/bench features.
 if(TARGET troupe_node)
