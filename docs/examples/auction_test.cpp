@@ -30,6 +30,18 @@ TEST_CASE("the bids rise under random faults") {
   CHECK_MESSAGE(!failure, failure->report);
 }
 
+TEST_CASE("an accepted bid is stored") {
+  const auto check = [](const bid& cmd, verdict reply, const auction& before,
+                        const auction& after) -> std::optional<std::string> {
+    if (reply == verdict::accepted &&
+        after.lots.at(cmd.item).bids.size() <= before.lots.at(cmd.item).bids.size())
+      return "the bid is not stored";
+    return std::nullopt;
+  };
+  const auto failure = troupe::testkit::run_chaos<auction>({.runs = 5, .check = check});
+  CHECK_MESSAGE(!failure, failure->report);
+}
+
 TEST_CASE("the bids rise if all are for one item") {
   const auto make_command = [](troupe::random_source& rng) -> troupe::testkit::any_command<auction> {
     if (rng.bernoulli(0.1))
