@@ -25,13 +25,16 @@ struct verbatim {
   friend std::string to_string(const verbatim& value) { return value.text; }
 };
 
-/// Returns a line such as `put{key: "a", reply_to: 7}`. CAF prints the members that Troupe cannot store.
+/// Returns a line such as `put{key: "a", reply_to: actor#7}`. CAF prints the members that Troupe cannot
+/// store.
 template <class Message>
 verbatim print(const Message& message) {
   std::string fields;
   for_each_field(message, [&]<class Member>(std::string_view name, const Member& member) {
     fields.append(fields.empty() ? "" : ", ").append(name).append(": ");
-    if constexpr (typed::mistake_in_value<Member>)
+    if constexpr (requires { member.address().id(); })
+      fields += member ? "actor#" + std::to_string(member.id()) : "null";
+    else if constexpr (typed::mistake_in_value<Member>)
       fields += caf::deep_to_string(member);
     else
       fields += show(member);

@@ -368,7 +368,7 @@ TEST_CASE("own actors: a trace has their messages and causes, and is the same be
   const auto trace = traced_run(files / "run.jsonl");
   other.join();
   CHECK((trace == beside));
-  CHECK(trace.contains(R"("type":"greeting","text":"greeting{text: \"a\\nb\", reply_to: )"));
+  CHECK(trace.contains(R"("type":"greeting","text":"greeting{text: \"a\\nb\", reply_to: actor#)"));
 
   const auto field = [](std::string_view line, const std::string& name) {
     const auto at = line.find('"' + name + "\":");
@@ -392,6 +392,35 @@ TEST_CASE("own actors: a trace has their messages and causes, and is the same be
   CHECK(path[1] == R"("response""adder"reply")");
   CHECK(std::ranges::contains(path, R"("request""node_handle"add")"));
   CHECK(std::ranges::contains(path, R"("request""adder"value")"));
+}
+
+TEST_CASE("own actors: a trace shows a late response, and the request behind a crash's error") {
+  const test::temp_directory files;
+  {
+    typed_cluster<counter> cluster({.trace_file = files / "run.jsonl", .on_start = spawn_adder});
+    const auto gateway = cluster.gateway<caf::actor>(first);
+    cluster.elect();
+    const auto impatient = cluster.actor_system().spawn([&](self_ptr self) -> caf::behavior {
+      request(self, gateway, 1us, 1).then([](std::int64_t) {}, [](caf::error&) {});
+      return {[](std::int32_t) {}};
+    });
+    cluster.run_for(1s);
+    cluster.pause(first);
+    ask_from_client(cluster, gateway, 2);
+    cluster.run_for(1s);
+    cluster.crash(first);
+    cluster.run_for(1s);
+  }
+  std::vector<std::string> late, errors;
+  std::istringstream lines(test::file_contents(files / "run.jsonl"));
+  for (std::string line; std::getline(lines, line);)
+    if (line.contains(R"("kind":"late")"))
+      late.push_back(line);
+    else if (line.contains(R"("from":"crash")"))
+      errors.push_back(line);
+  CHECK(late.size() == 1);
+  REQUIRE(errors.size() == 1);
+  CHECK(errors[0].contains(R"("cause":)"));
 }
 
 } // namespace own_actors::scheduler_test

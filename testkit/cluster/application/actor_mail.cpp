@@ -59,7 +59,7 @@ void actor_scheduler::on_exit(caf::actor_id id, const caf::error& reason) {
   self->spawn.reset();
   self->mail.splice(self->mail.begin(), self->skipped);
   for (const auto& [message, from] : std::exchange(self->mail, {}))
-    if (message->sender && message->mid.is_request())
+    if (message->sender && message->mid.is_request() && !self->owner->has_ended) // `crash` has refused those
       caf_hooks::refuse(message->sender, message->mid, caf::sec::request_receiver_down);
   self->pin = nullptr; // whoever ends an actor has a handle to it
 }
@@ -115,6 +115,10 @@ bool actor_scheduler::track_request(const resident& receiver, const caf::mailbox
   const auto& sender = message.sender;
   if (!message.mid.is_request() || !sender)
     return true;
+  if (receiver.owner->has_ended) {
+    caf_hooks::refuse(sender, message.mid, caf::sec::request_receiver_down);
+    return false;
+  }
   if (sender->get()->getf(caf::abstract_actor::is_blocking_flag)) {
     has_reported_threads_ = true;
     report("actors can be simulated", "a blocking actor, such as a caf::scoped_actor, has sent a request. It "
@@ -127,6 +131,7 @@ bool actor_scheduler::track_request(const resident& receiver, const caf::mailbox
   const auto [request, is_new] = open_requests_.try_emplace(
       {sender->id(), number}, caf::weak_actor_ptr(sender.get()), message.mid, &owner_of(sender->id()));
   request->second.to = receiver.owner; // a request that is delegated moves on
+  request->second.cause = trace::current;
   request->second.from->open_requests += is_new ? 1 : 0;
   return true;
 }

@@ -59,11 +59,12 @@ actor_scheduler::actor_scheduler(simulation& sim, duration longest_delay)
 }
 
 actor_scheduler::~actor_scheduler() {
-  crash_all();
-  ready_.clear();
-  for (const auto& address : std::exchange(ended_, {}))
-    if (const auto survivor = address.lock())
-      caf_hooks::dismantle(survivor);
+  do { // a destructor may wake a lazy actor
+    crash_all();
+    for (const auto& address : std::exchange(ended_, {}))
+      if (const auto survivor = address.lock())
+        caf_hooks::dismantle(survivor);
+  } while (!residents_.empty());
 }
 
 caf::actor_system& actor_scheduler::system() {
@@ -101,6 +102,7 @@ void actor_scheduler::resume() {
 
 void actor_scheduler::crash(process& lost) {
   lost.has_ended = true;
+  lost.outside->name = "crash";
   const turn scope(*this, lost.outside, {}, 0);
   std::vector<pending_timer> dropped; // their destructors may use this object
   for (auto timer = timers_.begin(); timer != timers_.end();)
@@ -108,19 +110,21 @@ void actor_scheduler::crash(process& lost) {
       dropped.push_back(std::move(timers_.extract(timer++).mapped()));
     else
       ++timer;
+  std::vector<open_request> unanswered;
+  for (const auto& [key, request] : open_requests_)
+    if (request.to == &lost)
+      unanswered.push_back(request);
+  for (const auto& request : unanswered)
+    if (const auto requester = request.requester.lock()) {
+      const trace::context_scope cause(request.cause);
+      caf_hooks::refuse(requester, request.id, caf::sec::request_receiver_down);
+    }
   for (auto next = residents_.begin(); next != residents_.end();) {
     const auto actor = next->second;
     if (actor->owner == &lost)
       kill(actor);
     next = residents_.upper_bound(actor->id);
   }
-  std::vector<open_request> unanswered;
-  for (const auto& [key, request] : open_requests_)
-    if (request.to == &lost)
-      unanswered.push_back(request);
-  for (const auto& request : unanswered)
-    if (const auto requester = request.requester.lock())
-      caf_hooks::refuse(requester, request.id, caf::sec::request_receiver_down);
   resume(); // to drop what the process has queued
 }
 
@@ -281,8 +285,8 @@ void actor_scheduler::handle_message(const resident_ptr& self, caf::scheduled_ac
   if (record.id != 0)
     record.message = print_message(system_.get(), message);
   // A node's handle tells itself of the node's answers, which says nothing new.
-  const bool is_internal =
-      record.id != 0 && !message.sender && !from.sender && name_of(*self).starts_with("node_handle#");
+  const bool is_internal = record.id != 0 && !message.sender && (!from.sender || from.sender == self) &&
+                           name_of(*self).starts_with("node_handle#");
   const turn scope(*this, self, is_internal ? from.cause : trace::context{record.id, record.lamport},
                    from.depth);
   const auto kept = self->pin;

@@ -95,6 +95,7 @@ class actor_scheduler final : caf_hooks::actor_host {
     caf::weak_actor_ptr requester;
     caf::message_id id;
     process *from, *to;
+    trace::context cause{}; ///< of its last hop
   };
   class turn;
 

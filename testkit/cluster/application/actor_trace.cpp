@@ -48,6 +48,10 @@ printed_message print_value(caf::actor_system& system, const caf::mailbox_elemen
     return {"freshness", formatting::text_of(content.get_as<freshness>(at))};
   if (content.match_element<caf::error>(at))
     return {"error", caf_hooks::print_error(system, content.get_as<caf::error>(at))};
+  if (content.match_element<caf::actor>(at))
+    return {"actor", content.get_as<caf::actor>(at)
+                         ? fmt::format("actor#{}", content.get_as<caf::actor>(at).id())
+                         : "null"};
   if (content.match_element<caf::timeout_msg>(at))
     return {"timeout", "timeout"};
   auto [type, text] = caf_hooks::print_part(message, at);
