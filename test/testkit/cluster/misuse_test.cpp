@@ -194,8 +194,10 @@ TEST_CASE("misuse: run_chaos checks its options, and the helpers their arguments
   const auto make_state = actors::make_key_value_store;
   const auto get = [](random_source&) { return command{"GET", "k"}; };
   CHECK_THROWS_AS(testkit::run_chaos({}), usage_error);
-  CHECK_THROWS_AS(testkit::run_chaos({make_state, get, 1, 0}), usage_error);
-  CHECK_THROWS_AS(testkit::run_chaos({make_state, get, 1, 1, "what"}), usage_error);
+  CHECK_THROWS_AS(testkit::run_chaos({.make_state = make_state, .make_command = get, .runs = 0}),
+                  usage_error);
+  CHECK_THROWS_AS(testkit::run_chaos({.make_state = make_state, .make_command = get, .keep = "what"}),
+                  usage_error);
   CHECK_THROWS_AS(testkit::run_chaos({[] { return nullptr; }, get}), usage_error);
   CHECK_THROWS_AS(testkit::run_chaos({make_state, [](random_source&) { return command(); }}), usage_error);
   CHECK_THROWS_AS(random_source(1, 1).below(0), std::invalid_argument);
