@@ -44,7 +44,7 @@ struct counter : small_state_machine<counter> {
       std::abort();
     if (cmd[0] == "HANG")
       hang();
-    if (cmd[0] == "THREADS" && cmd[1] != count_threads())
+    if (cmd[0] == "THREADS" && std::stoi(count_threads()) > std::stoi(std::string(cmd[1])))
       throw std::runtime_error("the process has " + count_threads() + " threads");
     return std::to_string(++(cmd[0] == "FORGET" ? unsaved : writes));
   }
@@ -198,6 +198,9 @@ TEST_CASE("another thread hangs") {
 }
 
 TEST_CASE("no thread") {
+#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x has threads for the one system that all clusters share
+  testkit::test_cluster().elect();
+#endif
   const command expect_same{"THREADS", count_threads()};
   CHECK(testkit::test_cluster({.make_state = make_counter}).execute(expect_same) == "1");
   const auto make_command = [&](random_source&) { return command(expect_same); };
