@@ -73,19 +73,19 @@ class node_proxy : public node_proxy_actor::base {
             [this](node_call::status) { return node_->status(); },
             [this](node_call::watch_status& call) { add_listener(std::move(call.listener)); },
             [this](node_call::with_state& call) {
-              return begin([&](auto done) {
+              return begin([&](const auto& done) {
                 node_->with_state(until_exit(std::move(call.function)), call.wanted, done);
               });
             },
             [this](const node_call::transfer_leadership& call) {
-              return begin([&](auto done) { node_->transfer_leadership(call.to, done); });
+              return begin([&](const auto& done) { node_->transfer_leadership(call.to, done); });
             },
             [this](const node_call::backup& call) {
-              return begin([&](auto done) { node_->backup(call.file, done); });
+              return begin([&](const auto& done) { node_->backup(call.file, done); });
             },
-            [this](node_call::snapshot) { return begin([&](auto done) { node_->snapshot(done); }); },
+            [this](node_call::snapshot) { return begin([&](const auto& done) { node_->snapshot(done); }); },
             [this](const node_call::remove_member& call) {
-              return begin([&](auto done) { node_->remove_member(call.name, done); });
+              return begin([&](const auto& done) { node_->remove_member(call.name, done); });
             },
             [this](node_call::compare_states) {
               node_->compare_states(answer_with<actors::comparison_answered>(++last_number_));
@@ -176,7 +176,7 @@ class node_proxy : public node_proxy_actor::base {
     return calls_.add(last_number_, *this);
   }
   caf::typed_response_promise<reply> submit(command& cmd, freshness wanted) {
-    return begin([&](auto done) { node_->submit_for_actor(std::move(cmd), wanted, done); });
+    return begin([&](const auto& done) { node_->submit_for_actor(std::move(cmd), wanted, done); });
   }
 
   state_function until_exit(state_function function) const {

@@ -52,21 +52,21 @@ struct greeting {
 };
 
 #if __has_include(<caf/anon_mail.hpp>)
-void tell(const auto& to, auto... values) { caf::anon_mail(values...).send(to); }
-void send(const auto& self, const auto& to, auto... values) { self->mail(values...).send(to); }
-void send_later(const auto& self, const auto& to, auto delay, auto... values) {
+void tell(const auto& to, const auto&... values) { caf::anon_mail(values...).send(to); }
+void send(const auto& self, const auto& to, const auto&... values) { self->mail(values...).send(to); }
+void send_later(const auto& self, const auto& to, auto delay, const auto&... values) {
   self->mail(values...).delay(delay).send(to);
 }
-auto request(const auto& self, const auto& to, auto timeout, auto... values) {
+auto request(const auto& self, const auto& to, auto timeout, const auto&... values) {
   return self->mail(values...).request(to, timeout);
 }
 #else
-void tell(const auto& to, auto... values) { caf::anon_send(to, values...); }
-void send(const auto& self, const auto& to, auto... values) { self->send(to, values...); }
-void send_later(const auto& self, const auto& to, auto delay, auto... values) {
+void tell(const auto& to, const auto&... values) { caf::anon_send(to, values...); }
+void send(const auto& self, const auto& to, const auto&... values) { self->send(to, values...); }
+void send_later(const auto& self, const auto& to, auto delay, const auto&... values) {
   self->delayed_send(to, delay, values...);
 }
-auto request(const auto& self, const auto& to, auto timeout, auto... values) {
+auto request(const auto& self, const auto& to, auto timeout, const auto&... values) {
   return self->request(to, timeout, values...);
 }
 #endif

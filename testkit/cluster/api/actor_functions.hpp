@@ -111,7 +111,7 @@ class start_function {
 
  private:
   template <class Gateway, class Handle, class... Id>
-  static auto adapt(std::function<Gateway(caf::actor_system&, Handle, Id...)> spawn) {
+  static auto adapt(const std::function<Gateway(caf::actor_system&, Handle, Id...)>& spawn) {
     return [spawn](caf::actor_system& system, entry_point& started, [[maybe_unused]] replica_id id) {
       auto node = started.as<std::remove_cvref_t<Handle>>();
       if constexpr (std::is_void_v<Gateway>) {
@@ -144,7 +144,7 @@ class action_function {
 
  private:
   template <class Result, class Client, class Gateway, class... Model>
-  static auto adapt(std::function<Result(Client, Gateway, random_source&, Model&...)> body) {
+  static auto adapt(const std::function<Result(Client, Gateway, random_source&, Model&...)>& body) {
     return [body](Client client, const entry_point& node, random_source& rng,
                   [[maybe_unused]] shared_models& models) {
       signatures::run_client(client, body, node.as<std::remove_cvref_t<Gateway>>(), rng,
@@ -171,7 +171,7 @@ class final_check_function {
 
  private:
   template <class Result, class Client, class Gateways, class... Model>
-  static auto adapt(std::function<Result(Client, Gateways, Model&...)> body) {
+  static auto adapt(const std::function<Result(Client, Gateways, Model&...)>& body) {
     return [body](Client client, const std::vector<entry_point>& nodes, shared_models& models) {
       using list = std::remove_cvref_t<Gateways>;
       struct kept {

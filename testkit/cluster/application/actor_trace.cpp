@@ -60,7 +60,7 @@ printed_message print_value(caf::actor_system& system, const caf::mailbox_elemen
     return {is_atom ? std::string(last_identifier(text)) : "value", std::move(text)};
   }
   const std::string name(last_identifier(type));
-  return {name, text == "<unprintable>" || text.empty() ? name : std::move(text)};
+  return {name, text == "<unprintable>" || text.empty() ? name : text};
 }
 
 } // namespace

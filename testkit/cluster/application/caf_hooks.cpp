@@ -31,6 +31,8 @@ struct actor_internals : caf::scheduled_actor {
   static constexpr auto multiplexed = &actor_internals::multiplexed_responses_;
 };
 
+} // namespace
+
 /// Passes the calls of CAF on to the host, unless they come from another thread, or the host is not there.
 class relay {
  public:
@@ -79,6 +81,8 @@ class relay {
   std::mutex mutex_;
   std::vector<job_ptr> unhosted_jobs_;
 };
+
+namespace {
 
 #if TROUPE_CAF_MAJOR == 0
 
@@ -143,6 +147,7 @@ class virtual_actor_clock final : public caf::actor_clock {
   static std::move_only_function<void()> send_timeout(caf::abstract_actor* self, caf::atom_value type,
                                                       std::uint64_t id) {
     return [to = caf::strong_actor_ptr(self->ctrl()), type, id] {
+      // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): an actor always has a control block
       to->enqueue(to, caf::make_message_id(), caf::make_message(caf::timeout_msg{type, id}), nullptr);
     };
   }

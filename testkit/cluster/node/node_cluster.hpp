@@ -87,7 +87,7 @@ class node_cluster final : public client_cluster, simulated_program {
   reply with_state(replica_id at, state_function function, freshness wanted);
   void with_state(replica_id at, state_function function, freshness wanted, reply_callback on_reply);
   reply backup(replica_id at, const std::string& file);
-  void backup(replica_id at, const std::string& file, std::function<void(reply)> on_reply);
+  void backup(replica_id at, const std::string& file, const std::function<void(reply)>& on_reply);
   reply snapshot(replica_id at);
   loaded_state load_backup(const std::string& file) const;
   void on_status(std::function<void(replica_id, const node_status&)> callback);

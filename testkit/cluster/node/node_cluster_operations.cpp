@@ -107,7 +107,8 @@ reply node_cluster::backup(replica_id at, const std::string& file) try {
   return {outcome::no_effect, error.what()};
 }
 
-void node_cluster::backup(replica_id at, const std::string& file, std::function<void(reply)> on_reply) try {
+void node_cluster::backup(replica_id at, const std::string& file,
+                          const std::function<void(reply)>& on_reply) try {
   const auto output = std::make_shared<disk::new_file>(file);
   const auto poll = [&host = sim_.at(at), result = begin_backup(at, "backup"), output, file,
                      on_reply](this const auto& again) -> void {
