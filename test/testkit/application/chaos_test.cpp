@@ -77,6 +77,32 @@ TEST_CASE("own actors: actions that execute no command have tested nothing") {
   CHECK(run_chaos<counter>({.action = idle, .runs = 2}).value().violation.starts_with("there is something"));
 }
 
+TEST_CASE("own actors: without a final check, each client still handles its response and its timers") {
+  std::size_t sent = 0, handled = 0, timers = 0;
+  const auto act = [&](self_ptr client, const caf::actor& gateway, random_source&) -> caf::behavior {
+    ++sent;
+    request(client, gateway, 30s, 1).then([&](std::int64_t) { ++handled; }, [&](caf::error&) { ++handled; });
+    send_later(client, client, 20s, 0);
+    return {[&](std::int32_t) { ++timers; }};
+  };
+  CHECK(!run_chaos<counter>({.on_start = spawn_adder, .action = act, .runs = 3}));
+  CHECK(handled == sent);
+  CHECK(timers == sent);
+}
+
+TEST_CASE("own actors: a client that ends with an error instead of its check fails the run") {
+  const auto expect_text = [](self_ptr client, const caf::actor& gateway, random_source&) {
+    request(client, gateway, 30s, 1).then([](const std::string&) {});
+  };
+  const auto too_impatient = [](self_ptr client, const std::vector<caf::actor>& gateways) {
+    request(client, gateways.front(), 1us, 1).then([](std::int64_t) {});
+  };
+  for (const auto& failure :
+       {run_chaos<counter>({.on_start = spawn_adder, .action = expect_text, .keep = "r0-9"}),
+        run_chaos<counter>({.on_start = spawn_adder, .final_check = too_impatient, .keep = "none"})})
+    CHECK(failure.value().violation.starts_with("clients run their checks: it has ended with"));
+}
+
 // ---- without actors
 
 struct swap_if {

@@ -15,6 +15,14 @@ constexpr duration max_time_for_actions = std::chrono::seconds(60);
 constexpr duration quiet_time = std::chrono::seconds(2);
 constexpr std::chrono::minutes max_time_for_final_check{10};
 
+/// A client that ends with an error skips its checks. Only an action may do so, and only because of a fault.
+void check_exit(caf::actor_system& system, const caf::error& reason, bool is_final_check) {
+  if (reason == caf::sec::unexpected_message || reason == caf::sec::unexpected_response ||
+      (is_final_check && reason && reason != caf::exit_reason::unreachable))
+    actor_scheduler::fail_current_actor("clients run their checks",
+                                        "it has ended with " + caf_hooks::print_error(system, reason));
+}
+
 } // namespace
 
 void action_clients::run(node_cluster& cluster, const planned_request& action) {
@@ -37,10 +45,12 @@ void action_clients::finish(node_cluster& cluster) {
   auto members = cluster.ids();
   std::erase_if(members, [&](replica_id id) { return !cluster.is_member(id); });
   const auto is_ready = [&](replica_id id) { return cluster.status(id).phase == node_phase::ready; };
-  const auto has_finished = [](const auto& client) { return client.second->open_requests == 0; };
+  const auto has_finished = [&](const auto& client) {
+    return application.scheduler().is_idle(*client.second);
+  };
   wait([&] { return std::ranges::all_of(clients_, has_finished) && std::ranges::all_of(members, is_ready); },
        max_time_for_actions);
-  if (final_check_ && !wait([] { return false; }, quiet_time)) {
+  if (!wait([] { return false; }, quiet_time) && final_check_) {
     std::vector<entry_point> nodes;
     nodes.reserve(members.size());
     for (const auto id : members)
@@ -66,6 +76,9 @@ actor_scheduler::process& action_clients::spawn(actor_scheduler& scheduler, repl
     const auto actor = scheduler.system().spawn(
         [](caf::event_based_actor* self, const decltype(body)& run) { run(self); }, std::move(body));
     scheduler.label(actor.id(), std::move(name), first_message);
+    actor->attach_functor([&system = scheduler.system(), client](const caf::error& reason) {
+      check_exit(system, reason, client == final_client);
+    });
   });
   return *process;
 }
