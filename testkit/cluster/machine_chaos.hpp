@@ -35,8 +35,8 @@ struct chaos_options {
   /// `make_command` is optional too; with both, each gets half of the requests.
   start_function on_start{};
   action_function action{};
-  /// Runs when the faults have healed, the actions have their responses, and two more seconds have passed. It
-  /// has ended when it waits for no response and no timer.
+  /// Runs when the faults have healed, the actions have ended or a minute has passed, and two more seconds
+  /// have passed. Either has ended when it waits for no response and no timer.
   final_check_function final_check{};
   std::uint64_t seed = 1; ///< of the first run; incremented for each further run
   std::size_t runs = 100;
@@ -72,7 +72,7 @@ struct chaos_failure {
 /// Runs the state machine in random clusters of nodes, under random faults. Stops at the first run that
 /// fails, and shrinks it. With your own actors, a failure that stays long may give way to a shorter one of
 /// the same name from a later run. Returns nullopt if all runs pass. Exceptions from `make_state` and
-/// `make_command` propagate. It is a failure too if the actions of all runs have had no command executed. If
+/// `make_command` propagate. It is a failure too if runs with actions have executed no command at all. If
 /// `TROUPE_TRACE_DIR` is set, each run leaves a trace there, and so does the shrunk one.
 /// @throws usage_error if a function is missing, `runs` is 0, a version is invalid, `keep` is malformed, or
 ///         `test_cluster::submit` rejects a command
