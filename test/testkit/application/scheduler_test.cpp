@@ -204,7 +204,9 @@ TEST_CASE("own actors: a crash sends nothing but its notices, and cycles of hand
       self->link_to(one);
       return {[&](const std::string& text) { seen += text; }};
     });
-    for (const auto& known : {one, other, outliving}) {
+    const auto unlinked = cluster.actor_system().spawn(
+        [&](self_ptr) -> caf::behavior { return {[&](const std::string& text) { seen += text; }}; });
+    for (const auto& known : {one, other, outliving, unlinked}) {
       tell(one, known);
       tell(other, known);
     }

@@ -16,16 +16,16 @@ constexpr std::uint32_t max_delayed_depth = 32;
 
 // ---- actors
 
-void actor_scheduler::on_runnable(caf::scheduled_actor& actor) { collect_mail(resident_of(actor), actor); }
+void actor_scheduler::on_runnable(caf::scheduled_actor& actor) { collect_mail(cell_of(actor), actor); }
 
-actor_scheduler::resident_ptr actor_scheduler::resident_of(caf::scheduled_actor& actor) {
-  if (const auto known = residents_.find(actor.id()); known != residents_.end())
+actor_scheduler::cell_ptr actor_scheduler::cell_of(caf::scheduled_actor& actor) {
+  if (const auto known = cells_.find(actor.id()); known != cells_.end())
     return known->second;
-  const auto found = std::make_shared<resident>(&owner_of(actor.id()), actor.id(), actor.ctrl());
+  const auto found = std::make_shared<actor_cell>(&owner_of(actor.id()), actor.id(), actor.ctrl());
   if (actor.getf(caf::abstract_actor::is_terminated_flag)) // its mailbox is about to close
     return found;
   discoveries_ += actor.id() >= owners_.size() ? 1 : 0;
-  residents_.emplace(actor.id(), found);
+  cells_.emplace(actor.id(), found);
   found->pin = actor.ctrl();
   found->spawn = current_origin();
   actor.attach_functor([this, id = actor.id()](const caf::error& reason) { on_exit(id, reason); });
@@ -41,7 +41,7 @@ actor_scheduler::process& actor_scheduler::owner_of(caf::actor_id id) const {
 }
 
 void actor_scheduler::on_exit(caf::actor_id id, const caf::error& reason) {
-  const auto self = std::move(residents_.extract(id).mapped());
+  const auto self = std::move(cells_.extract(id).mapped());
   for (auto request = open_requests_.lower_bound({id, 0});
        request != open_requests_.end() && request->first.first == id; request = open_requests_.erase(request))
     --request->second.from->open_requests;
@@ -72,14 +72,14 @@ actor_scheduler::origin actor_scheduler::current_origin() const {
   return {turn_->self, trace::current, now(), turn_->depth, turn_->is_timer};
 }
 
-void actor_scheduler::collect_mail(const resident_ptr& receiver, caf::scheduled_actor& actor) {
+void actor_scheduler::collect_mail(const cell_ptr& receiver, caf::scheduled_actor& actor) {
   if (actor.getf(caf::abstract_actor::is_terminated_flag))
     return; // CAF refuses the requests that it finds in the mailbox
   if (!caf_hooks::take_mail(actor, [&](auto message) { post(receiver, std::move(message)); }))
     report("actors can be simulated", describe(*receiver) + " has been sent a stream of CAF 0.17");
 }
 
-void actor_scheduler::post(const resident_ptr& receiver, caf::mailbox_element_ptr message) {
+void actor_scheduler::post(const cell_ptr& receiver, caf::mailbox_element_ptr message) {
   const bool is_from_crashed = turn_ && turn_->self->owner->has_ended;
   if ((is_from_crashed && !caf_hooks::is_notice_of_exit(*message)) || !track_request(*receiver, *message))
     return;
@@ -88,7 +88,7 @@ void actor_scheduler::post(const resident_ptr& receiver, caf::mailbox_element_pt
   auto& mail = receiver->mail;
   const auto is_urgent = [](const auto& any) { return any->mid.is_urgent_message(); };
   const auto place =
-      is_urgent(message) ? std::ranges::find_if_not(mail, is_urgent, &letter::message) : mail.end();
+      is_urgent(message) ? std::ranges::find_if_not(mail, is_urgent, &envelope::message) : mail.end();
   const auto depth = mail.insert(place, {std::move(message), current_origin()})->from.depth;
   receiver->pin = receiver->address.lock();
   if (receiver->is_queued || receiver->owner->has_ended || max_delay_ == duration::zero() ||
@@ -105,7 +105,7 @@ void actor_scheduler::post(const resident_ptr& receiver, caf::mailbox_element_pt
 }
 
 /// Returns false if it has answered the message itself.
-bool actor_scheduler::track_request(const resident& receiver, const caf::mailbox_element& message) {
+bool actor_scheduler::track_request(const actor_cell& receiver, const caf::mailbox_element& message) {
   const auto number = message.mid.request_id().integer_value();
   if (message.mid.is_response()) {
     if (const auto answered = open_requests_.extract({receiver.id, number}))
@@ -139,7 +139,7 @@ bool actor_scheduler::track_request(const resident& receiver, const caf::mailbox
 // ---- reports
 
 /// The id makes it unique. An actor that has ended without having been asked has lost its name.
-const std::string& actor_scheduler::name_of(resident& actor) {
+const std::string& actor_scheduler::name_of(actor_cell& actor) {
   if (!actor.name.empty())
     return actor.name;
   auto* const running = actor.address.get()->strong_refs > 0 ? actor.address.get()->get() : nullptr;
@@ -149,7 +149,7 @@ const std::string& actor_scheduler::name_of(resident& actor) {
              actor.id);
 }
 
-std::string actor_scheduler::describe(resident& actor) {
+std::string actor_scheduler::describe(actor_cell& actor) {
   return fmt::format("{} of {}", name_of(actor), actor.owner->name());
 }
 
@@ -158,7 +158,7 @@ void actor_scheduler::report(std::string_view invariant, std::string_view detail
   sim_.add_violation(printable(violation, violation.size()));
 }
 
-void actor_scheduler::report_exception(resident& thrower, const std::exception_ptr& thrown) {
+void actor_scheduler::report_exception(actor_cell& thrower, const std::exception_ptr& thrown) {
   std::string reason = "an unknown exception";
   try {
     std::rethrow_exception(thrown);
@@ -194,7 +194,7 @@ trace::recorder* actor_scheduler::recorder() const {
 }
 
 /// The record has the id 0 if there is no trace.
-actor_record actor_scheduler::begin_record(resident& receiver, const origin& from, std::string_view kind) {
+actor_record actor_scheduler::begin_record(actor_cell& receiver, const origin& from, std::string_view kind) {
   if (!recorder())
     return {.kind = kind, .replica = {}, .to = {}};
   receiver.lamport = std::max(receiver.lamport, from.cause.lamport) + 1;
@@ -209,7 +209,7 @@ actor_record actor_scheduler::begin_record(resident& receiver, const origin& fro
 }
 
 /// An actor has its name only when it has started.
-void actor_scheduler::finish_record(actor_record record, resident& receiver, const origin& from) {
+void actor_scheduler::finish_record(actor_record record, actor_cell& receiver, const origin& from) {
   if (record.id == 0 || !recorder())
     return;
   receiver.lamport = std::max(receiver.lamport, trace::current.lamport);

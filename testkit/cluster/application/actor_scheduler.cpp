@@ -23,7 +23,7 @@ bool is_cancelled(const caf_hooks::timer& action) { return action.is_cancelled &
 
 } // namespace
 
-actor_scheduler::turn::turn(actor_scheduler& scheduler, resident_ptr actor, const trace::context& cause,
+actor_scheduler::turn::turn(actor_scheduler& scheduler, cell_ptr actor, const trace::context& cause,
                             std::uint32_t turns_before)
     : self(std::move(actor)), depth(turns_before + 1), scheduler_(scheduler), outer_(scheduler.turn_),
       outer_scheduler_(std::exchange(running_, &scheduler)), trace_scope_(cause),
@@ -48,7 +48,7 @@ actor_scheduler::turn::~turn() {
 
 std::ptrdiff_t actor_scheduler::turn::count_lazy_actors() const {
   return static_cast<std::ptrdiff_t>(scheduler_.system_.get().registry().running()) -
-         std::ssize(scheduler_.residents_);
+         std::ssize(scheduler_.cells_);
 }
 
 // ---- processes
@@ -64,7 +64,7 @@ actor_scheduler::~actor_scheduler() {
     for (const auto& address : std::exchange(ended_, {}))
       if (const auto survivor = address.lock())
         caf_hooks::dismantle(survivor);
-  } while (!residents_.empty());
+  } while (!cells_.empty());
 }
 
 caf::actor_system& actor_scheduler::system() {
@@ -75,7 +75,7 @@ caf::actor_system& actor_scheduler::system() {
 actor_scheduler::process& actor_scheduler::add_process(std::function<std::string()> name,
                                                        std::function<bool()> may_run) {
   auto& added = processes_.emplace_back(std::move(name), std::move(may_run));
-  added.outside = std::make_shared<resident>(&added);
+  added.outside = std::make_shared<actor_cell>(&added);
   return added;
 }
 
@@ -90,7 +90,7 @@ void actor_scheduler::run_as(process& owner, std::string_view name, const std::f
 }
 
 void actor_scheduler::label(caf::actor_id id, std::string name, std::string* first_message) {
-  auto& actor = *residents_.at(id);
+  auto& actor = *cells_.at(id);
   actor.name = std::move(name);
   actor.first_message = first_message;
 }
@@ -119,11 +119,11 @@ void actor_scheduler::crash(process& lost) {
       const trace::context_scope cause(request.cause);
       caf_hooks::refuse(requester, request.id, caf::sec::request_receiver_down);
     }
-  for (auto next = residents_.begin(); next != residents_.end();) {
+  for (auto next = cells_.begin(); next != cells_.end();) {
     const auto actor = next->second;
     if (actor->owner == &lost)
       kill(actor);
-    next = residents_.upper_bound(actor->id);
+    next = cells_.upper_bound(actor->id);
   }
   resume(); // to drop what the process has queued
 }
@@ -132,17 +132,17 @@ void actor_scheduler::crash_all() {
   for (auto& owner : processes_)
     owner.has_ended = true;
   const turn scope(*this, processes_.front().outside, {}, 0);
-  while (!residents_.empty())
-    kill(resident_ptr(residents_.begin()->second));
+  while (!cells_.empty())
+    kill(cell_ptr(cells_.begin()->second));
   std::exchange(timers_, {});
   ready_.append_range(std::exchange(held_, {}));
   for (const auto& queued : std::vector(ready_))
     std::exchange(queued->due, {});
 }
 
-void actor_scheduler::kill(const resident_ptr& lost) {
+void actor_scheduler::kill(const cell_ptr& lost) {
   std::exchange(lost->due, {});
-  if (const auto handle = lost->address.lock(); handle && residents_.contains(lost->id))
+  if (const auto handle = lost->address.lock(); handle && cells_.contains(lost->id))
     system_.kill(actor_in(handle));
 }
 
@@ -191,7 +191,7 @@ void actor_scheduler::release_due_timers() {
 
 // ---- turns
 
-void actor_scheduler::queue(const resident_ptr& runnable) {
+void actor_scheduler::queue(const cell_ptr& runnable) {
   if (std::exchange(runnable->is_queued, true))
     return;
   ++runnable->owner->queued_actors;
@@ -229,7 +229,7 @@ void actor_scheduler::step() {
     sim_.loop().run_until_idle();
 }
 
-void actor_scheduler::run_turn(const resident_ptr& next) {
+void actor_scheduler::run_turn(const cell_ptr& next) {
   if (next->owner->has_ended) {
     const turn scope(*this, next, {}, 0);
     kill(next);
@@ -248,7 +248,7 @@ void actor_scheduler::run_turn(const resident_ptr& next) {
     queue(next);
 }
 
-void actor_scheduler::fire_timer(const resident_ptr& setter) {
+void actor_scheduler::fire_timer(const cell_ptr& setter) {
   turn scope(*this, setter, setter->due.front().cause, 0);
   scope.is_timer = true;
   auto timer = std::move(setter->due.front().action);
@@ -257,7 +257,7 @@ void actor_scheduler::fire_timer(const resident_ptr& setter) {
     timer.fire();
 }
 
-void actor_scheduler::start_actor(const resident_ptr& self, caf::scheduled_actor& actor) {
+void actor_scheduler::start_actor(const cell_ptr& self, caf::scheduled_actor& actor) {
   const auto from = *std::exchange(self->spawn, std::nullopt);
   auto record = begin_record(*self, from, "start");
   const turn scope(*this, self, {record.id, record.lamport}, from.depth);
@@ -271,9 +271,9 @@ void actor_scheduler::start_actor(const resident_ptr& self, caf::scheduled_actor
     self->pin = nullptr;
 }
 
-void actor_scheduler::handle_message(const resident_ptr& self, caf::scheduled_actor& actor) {
+void actor_scheduler::handle_message(const cell_ptr& self, caf::scheduled_actor& actor) {
   using enum caf::scheduled_actor::activation_result;
-  std::list<letter> taken;
+  std::list<envelope> taken;
   taken.splice(taken.end(), self->mail, self->mail.begin());
   const auto from = taken.front().from;
   auto& message = *taken.front().message;
@@ -305,7 +305,7 @@ void actor_scheduler::handle_message(const resident_ptr& self, caf::scheduled_ac
     self->pin = nullptr;
 }
 
-bool actor_scheduler::is_livelocked(resident& next) {
+bool actor_scheduler::is_livelocked(actor_cell& next) {
   sim_.loop().note_progress(); // a loop of requests is reported here, with the name of an actor
   if (++turns_this_instant_ < max_turns_per_instant)
     return false;

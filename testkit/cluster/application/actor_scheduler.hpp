@@ -14,7 +14,7 @@ namespace troupe::testkit {
 /// It takes each message out of its mailbox as soon as that is sent. So it knows the sender and the cause of
 /// every message, whether or not there is a trace.
 class actor_scheduler final : caf_hooks::actor_host {
-  struct resident;
+  struct actor_cell;
 
  public:
   /// The actors that pause and crash together. An actor belongs to the process in whose turn it was spawned.
@@ -22,9 +22,9 @@ class actor_scheduler final : caf_hooks::actor_host {
     std::function<std::string()> name; ///< of its machine or client, as a trace has it
     std::function<bool()> may_run;     ///< null: always. Call `resume` when it turns true
     bool has_ended = false;
-    std::size_t open_requests = 0;       ///< that its actors have sent, and that have no response yet
-    std::size_t queued_actors = 0;       ///< that wait for a turn
-    std::shared_ptr<resident> outside{}; ///< stands for its code that is no actor
+    std::size_t open_requests = 0;         ///< that its actors have sent, and that have no response yet
+    std::size_t queued_actors = 0;         ///< that wait for a turn
+    std::shared_ptr<actor_cell> outside{}; ///< stands for its code that is no actor
   };
 
   /// @param longest_delay  how long the scheduler may now and then keep a runnable actor waiting
@@ -60,37 +60,37 @@ class actor_scheduler final : caf_hooks::actor_host {
  private:
   /// What has led to a message, a timer or a spawn.
   struct origin {
-    std::shared_ptr<resident> sender{}; ///< null between turns
+    std::shared_ptr<actor_cell> sender{}; ///< null between turns
     trace::context cause{};
     instant at{};
     std::uint32_t depth = 0; ///< the number of turns in a row that have led to it
     bool is_timer = false;
   };
-  struct letter {
+  struct envelope {
     caf::mailbox_element_ptr message;
     origin from;
   };
   struct pending_timer {
     caf_hooks::timer action;
-    std::shared_ptr<resident> setter;
+    std::shared_ptr<actor_cell> setter;
     trace::context cause;
   };
   /// An actor, with what waits for its turn. It outlasts the actor while that has timers.
-  struct resident {
+  struct actor_cell {
     process* owner = nullptr;
     caf::actor_id id = 0;
     caf::weak_actor_ptr address{};
-    caf::strong_actor_ptr pin{};         ///< keeps the actor alive while it has a reason to run
-    std::optional<origin> spawn{};       ///< until it has started
-    std::shared_ptr<resident> spawner{}; ///< while it starts, and has no behaviour to be named after
-    std::list<letter> mail{}, skipped{};
+    caf::strong_actor_ptr pin{};           ///< keeps the actor alive while it has a reason to run
+    std::optional<origin> spawn{};         ///< until it has started
+    std::shared_ptr<actor_cell> spawner{}; ///< while it starts, and has no behaviour to be named after
+    std::list<envelope> mail{}, skipped{};
     std::list<pending_timer> due{}; ///< its own timers keep their order, as they do in CAF
     bool is_queued = false;
     std::string name{}; ///< see `name_of`
     std::string* first_message = nullptr;
     std::uint64_t lamport = 0;
   };
-  using resident_ptr = std::shared_ptr<resident>;
+  using cell_ptr = std::shared_ptr<actor_cell>;
   struct open_request {
     caf::weak_actor_ptr requester;
     caf::message_id id;
@@ -103,36 +103,36 @@ class actor_scheduler final : caf_hooks::actor_host {
   void on_runnable(caf::scheduled_actor& actor) override;
   void add_timer(instant deadline, caf_hooks::timer added) override;
   instant now() const override { return sim_.now(); }
-  resident_ptr resident_of(caf::scheduled_actor& actor);
-  void collect_mail(const resident_ptr& receiver, caf::scheduled_actor& actor);
-  void post(const resident_ptr& receiver, caf::mailbox_element_ptr message);
-  bool track_request(const resident& receiver, const caf::mailbox_element& message);
+  cell_ptr cell_of(caf::scheduled_actor& actor);
+  void collect_mail(const cell_ptr& receiver, caf::scheduled_actor& actor);
+  void post(const cell_ptr& receiver, caf::mailbox_element_ptr message);
+  bool track_request(const actor_cell& receiver, const caf::mailbox_element& message);
   void on_exit(caf::actor_id id, const caf::error& reason);
   process& owner_of(caf::actor_id id) const;
   origin current_origin() const;
 
   // ---- turns
-  void queue(const resident_ptr& runnable);
+  void queue(const cell_ptr& runnable);
   void request_step();
   void arm_timers();
   void release_due_timers();
   void step();
-  void run_turn(const resident_ptr& next);
-  void fire_timer(const resident_ptr& setter);
-  void start_actor(const resident_ptr& self, caf::scheduled_actor& actor);
-  void handle_message(const resident_ptr& self, caf::scheduled_actor& actor);
-  void kill(const resident_ptr& lost);
-  bool is_livelocked(resident& next);
+  void run_turn(const cell_ptr& next);
+  void fire_timer(const cell_ptr& setter);
+  void start_actor(const cell_ptr& self, caf::scheduled_actor& actor);
+  void handle_message(const cell_ptr& self, caf::scheduled_actor& actor);
+  void kill(const cell_ptr& lost);
+  bool is_livelocked(actor_cell& next);
   std::uint64_t random_below(std::uint64_t bound);
 
   // ---- reports and the trace
-  static const std::string& name_of(resident& actor);
-  static std::string describe(resident& actor);
+  static const std::string& name_of(actor_cell& actor);
+  static std::string describe(actor_cell& actor);
   void report(std::string_view invariant, std::string_view details);
-  void report_exception(resident& thrower, const std::exception_ptr& thrown);
+  void report_exception(actor_cell& thrower, const std::exception_ptr& thrown);
   trace::recorder* recorder() const;
-  actor_record begin_record(resident& receiver, const origin& from, std::string_view kind);
-  void finish_record(actor_record record, resident& receiver, const origin& from);
+  actor_record begin_record(actor_cell& receiver, const origin& from, std::string_view kind);
+  void finish_record(actor_record record, actor_cell& receiver, const origin& from);
 
   simulation& sim_;
   duration max_delay_;
@@ -148,8 +148,8 @@ class actor_scheduler final : caf_hooks::actor_host {
   caf_hooks::hosted_system system_{*this};
   std::deque<process> processes_;  ///< the first is that of the test
   std::vector<process*> owners_{}; ///< by the actors' ids, up to the start of the current turn
-  std::map<caf::actor_id, resident_ptr> residents_;
-  std::vector<resident_ptr> ready_, held_; ///< those that are queued; the latter's processes may not run
+  std::map<caf::actor_id, cell_ptr> cells_;
+  std::vector<cell_ptr> ready_, held_; ///< those that are queued; the latter's processes may not run
   std::multimap<instant, pending_timer> timers_;
   std::map<std::pair<caf::actor_id, std::uint64_t>, open_request> open_requests_;
   std::vector<caf::weak_actor_ptr> ended_; ///< they may still have handles
@@ -160,13 +160,12 @@ class actor_scheduler final : caf_hooks::actor_host {
 /// While it exists, what is sent, spawned or scheduled counts as the work of one actor.
 class actor_scheduler::turn {
  public:
-  turn(actor_scheduler& scheduler, resident_ptr actor, const trace::context& cause,
-       std::uint32_t turns_before);
+  turn(actor_scheduler& scheduler, cell_ptr actor, const trace::context& cause, std::uint32_t turns_before);
   ~turn();
   turn(const turn&) = delete;
   turn& operator=(const turn&) = delete;
 
-  const resident_ptr self;
+  const cell_ptr self;
   const std::uint32_t depth;
   bool is_timer = false;
 
