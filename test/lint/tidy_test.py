@@ -17,6 +17,9 @@ PROJECT = {
         include_directories(.)
         add_library(actors actors/first.cpp actors/second.cpp)
         add_library(app app/main.cpp)
+        add_library(bench test/bench.cpp)
+        target_include_directories(bench PRIVATE app)
+        target_compile_definitions(bench PRIVATE IS_BENCH)
         add_library(tests test/first_test.cpp test/second_test.cpp)
     """,
     "actors/first.cpp": '#include "actors/outer.hpp"\nint first() { return 1; }\n',
@@ -26,6 +29,8 @@ PROJECT = {
     "actors/unused.hpp": "#pragma once\n",
     "app/main.cpp": "int main() {}\n",
     "app/unbuilt.cpp": "",
+    "app/example.hpp": "#pragma once\n#ifndef IS_BENCH\n#error it needs the options of its includer\n#endif\n",
+    "test/bench.cpp": '#include "example.hpp"\n',
     "test/first_test.cpp": "int first_test() { return 1; }\n",
     "test/second_test.cpp": "int second_test() { return 2; }\n",
 }
