@@ -4,13 +4,13 @@
 
 #include "protocol/messages.hpp"
 
+#include <expected>
 #include <string_view>
 
 namespace troupe {
 
-/// Returns why no correct replica could have sent the message, or an empty string if it is valid.
-std::string_view validate_message(const peer_message& message);
-/// Returns what is wrong with the configuration, or an empty string if it is valid.
-std::string_view validate_members(const raft::configuration& config);
+/// Fails if no correct replica could have sent the message.
+std::expected<void, std::string_view> validate_message(const peer_message& message);
+std::expected<void, std::string_view> validate_members(const raft::configuration& config);
 
 } // namespace troupe

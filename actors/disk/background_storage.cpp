@@ -29,12 +29,12 @@ background_storage::background_storage(disk_log& log, std::function<void()> wake
   try {
     stager_ = std::thread([this] { run_stager(); });
   } catch (...) { // the destructor of a running thread would end the process
-    stop();
+    std::ignore = stop();
     throw;
   }
 }
 
-std::string background_storage::stop() {
+std::expected<void, std::string> background_storage::stop() {
   if (!worker_.joinable())
     return {};
   {
@@ -50,7 +50,9 @@ std::string background_storage::stop() {
     stager_.join();
   pending_parts_.clear();
   on_done_ = nullptr;
-  return result_ && is_fatal(*result_) ? result_->error : std::string();
+  if (result_ && is_fatal(*result_))
+    return std::unexpected(result_->error);
+  return {};
 }
 
 std::optional<actors::sync_result> background_storage::sync(sync_callback on_done) {

@@ -7,8 +7,10 @@
 
 #include <condition_variable>
 #include <deque>
+#include <expected>
 #include <mutex>
 #include <thread>
+#include <tuple>
 #include <vector>
 
 namespace troupe::disk {
@@ -28,7 +30,7 @@ class background_storage : public actors::storage {
   /// @param wake  called on the worker thread when a result is ready; the owner must then call
   ///   `deliver_result` on its own thread
   background_storage(disk_log& log, std::function<void()> wake, sync_mode mode = sync_mode::worker);
-  ~background_storage() override { stop(); }
+  ~background_storage() override { std::ignore = stop(); }
   background_storage(const background_storage&) = delete;
   background_storage& operator=(const background_storage&) = delete;
 
@@ -57,8 +59,8 @@ class background_storage : public actors::storage {
   void run_quick_sync(const blocking_runner& run_blocking);
 
   /// Finishes the pending jobs and the batch, abandons any unfinished snapshot and joins the threads. No more
-  /// callbacks run. Returns the undelivered error, or an empty string. A full disk is not an error.
-  std::string stop();
+  /// callbacks run. Fails with an error that it has not delivered. A full disk is not an error.
+  std::expected<void, std::string> stop();
 
  private:
   batch next_batch();

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <expected>
 #include <sstream>
 #include <utility>
 
@@ -28,8 +29,8 @@ class log_replayer {
  public:
   explicit log_replayer(std::size_t max_cached_bytes) : max_cached_bytes_(max_cached_bytes) {}
 
-  /// Returns an error if the record contradicts the earlier ones, or an empty string.
-  std::string apply(const record& next) {
+  /// Fails if the record contradicts the earlier ones.
+  std::expected<void, std::string> apply(const record& next) {
     return std::visit([this](const auto& content) { return apply_record(content); }, next);
   }
 
@@ -48,31 +49,33 @@ class log_replayer {
     return fmt::format("entries {} to {}", base_.index.value + 1, next.value - 1);
   }
 
-  std::string validate() const {
+  std::expected<void, std::string> validate() const {
     if (end_.term > hard_state_.term)
-      return fmt::format("the last entry has term {}, but the current term is {}", end_.term.value,
-                         hard_state_.term.value);
+      return std::unexpected(fmt::format("the last entry has term {}, but the current term is {}",
+                                         end_.term.value, hard_state_.term.value));
     if (commit_ > end_.index)
-      return fmt::format("the log ends with entry {}, but was committed up to entry {}", end_.index.value,
-                         commit_.value);
+      return std::unexpected(fmt::format("the log ends with entry {}, but was committed up to entry {}",
+                                         end_.index.value, commit_.value));
     return {};
   }
 
  private:
-  std::string apply_record(const batch_record&) { return {}; }
-  std::string apply_record(const raft::hard_state& state) {
+  std::expected<void, std::string> apply_record(const batch_record&) { return {}; }
+  std::expected<void, std::string> apply_record(const raft::hard_state& state) {
     if (state.term < hard_state_.term)
-      return fmt::format("the term decreases from {} to {}", hard_state_.term.value, state.term.value);
+      return std::unexpected(
+          fmt::format("the term decreases from {} to {}", hard_state_.term.value, state.term.value));
     hard_state_ = state;
     return {};
   }
-  std::string apply_record(const entry_record& next) {
+  std::expected<void, std::string> apply_record(const entry_record& next) {
     const auto& entry = *next.entry;
     if (entry.index != end_.index + 1)
-      return fmt::format("entry {} does not follow entry {}", entry.index.value, end_.index.value);
+      return std::unexpected(
+          fmt::format("entry {} does not follow entry {}", entry.index.value, end_.index.value));
     if (entry.term < end_.term)
-      return fmt::format("entry {} has term {}, but its predecessor has term {}", entry.index.value,
-                         entry.term.value, end_.term.value);
+      return std::unexpected(fmt::format("entry {} has term {}, but its predecessor has term {}",
+                                         entry.index.value, entry.term.value, end_.term.value));
     if (entries_.empty())
       first_index_ = entry.index;
     entries_.push_back(next.entry);
@@ -80,10 +83,11 @@ class log_replayer {
     end_ = {entry.index, entry.term};
     return {};
   }
-  std::string apply_record(const truncate_record& next) {
+  std::expected<void, std::string> apply_record(const truncate_record& next) {
     if (next.after < commit_)
-      return fmt::format("the log is truncated after entry {}, but was committed up to entry {}",
-                         next.after.value, commit_.value);
+      return std::unexpected(
+          fmt::format("the log is truncated after entry {}, but was committed up to entry {}",
+                      next.after.value, commit_.value));
     if (next.after >= end_.index)
       return {};
     for (; !entries_.empty() && entries_.back()->index > next.after; entries_.pop_back())
@@ -96,13 +100,13 @@ class log_replayer {
       end_ = {next.after, unknown_term};
     return {};
   }
-  std::string apply_record(const snapshot_record& next) {
+  std::expected<void, std::string> apply_record(const snapshot_record& next) {
     if (next.last.index <= base_.index)
-      return fmt::format("a snapshot at index {} follows one at index {}", next.last.index.value,
-                         base_.index.value);
+      return std::unexpected(fmt::format("a snapshot at index {} follows one at index {}",
+                                         next.last.index.value, base_.index.value));
     if (next.keeps_suffix && next.last.index > end_.index)
-      return fmt::format("a snapshot at index {} is past the last entry, {}", next.last.index.value,
-                         end_.index.value);
+      return std::unexpected(fmt::format("a snapshot at index {} is past the last entry, {}",
+                                         next.last.index.value, end_.index.value));
     base_ = next.last;
     if (!next.keeps_suffix) {
       compact_to(end_.index);
@@ -112,25 +116,27 @@ class log_replayer {
     }
     return {};
   }
-  std::string apply_record(const base_record& next) {
+  std::expected<void, std::string> apply_record(const base_record& next) {
     if (!is_first_segment_ && next.last != base_)
-      return fmt::format("the segment refers to a snapshot at index {}, expected {}", next.last.index.value,
-                         base_.index.value);
+      return std::unexpected(fmt::format("the segment refers to a snapshot at index {}, expected {}",
+                                         next.last.index.value, base_.index.value));
     const bool same_end =
         next.end.index == end_.index && (next.end.term == end_.term || end_.term == unknown_term);
     if (!is_first_segment_ && !same_end)
-      return fmt::format("the log ended with entry {} of term {} when this segment was created, but the "
-                         "earlier segments end with entry {} of term {}",
-                         next.end.index.value, next.end.term.value, end_.index.value, end_.term.value);
+      return std::unexpected(
+          fmt::format("the log ended with entry {} of term {} when this segment was created, but the "
+                      "earlier segments end with entry {} of term {}",
+                      next.end.index.value, next.end.term.value, end_.index.value, end_.term.value));
     base_ = next.last;
     end_ = next.end;
     is_first_segment_ = false;
     return {};
   }
 
-  std::string apply_record(const commit_record& next) {
+  std::expected<void, std::string> apply_record(const commit_record& next) {
     if (next.index < commit_)
-      return fmt::format("the commit index decreases from {} to {}", commit_.value, next.index.value);
+      return std::unexpected(
+          fmt::format("the commit index decreases from {} to {}", commit_.value, next.index.value));
     commit_ = next.index;
     evict();
     return {};
@@ -183,8 +189,8 @@ class segment_reader {
     else if (!gap.empty())
       throw_damaged(files_, segment_name(numbers.back()), result_.segments.back().bytes,
                     gap + " are missing");
-    if (const auto error = log.validate(); !error.empty())
-      throw_damaged(files_, segment_name(numbers.back()), result_.segments.back().bytes, error);
+    if (const auto valid = log.validate(); !valid)
+      throw_damaged(files_, segment_name(numbers.back()), result_.segments.back().bytes, valid.error());
     result_.state.hard_state = log.hard_state();
     result_.state.entries = log.entries();
     result_.state.evicted_outline = log.evicted_outline();
@@ -221,8 +227,8 @@ class segment_reader {
       const auto found = read_record(contents, info.bytes);
       if (found.record) {
         count_record(*found.record, found.bytes, info, name);
-        if (const auto error = log.apply(*found.record); !error.empty())
-          throw_damaged(files_, name, info.bytes, error);
+        if (const auto applied = log.apply(*found.record); !applied)
+          throw_damaged(files_, name, info.bytes, applied.error());
         info.bytes += found.bytes;
       } else if (found.is_blank) {
         break;

@@ -18,6 +18,7 @@
 #include "protocol/raft/options.hpp"
 
 #include <cstddef>
+#include <expected>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -40,9 +41,9 @@ inline constexpr std::size_t reply_overhead_bytes = 128;
 /// Maximum nesting depth of arrays and objects.
 inline constexpr std::size_t max_depth = 16;
 
-/// Returns an error if the request is too large for the transport, otherwise an empty string. Each argument
-/// must fit into both the append_request that replicates it and the reply to a later read.
-std::string check_request_size(const client_request& request, std::size_t max_bytes);
+/// Fails if the request is too large for the transport. Each argument must fit into both the append_request
+/// that replicates it and the reply to a later read.
+std::expected<void, std::string> check_request_size(const client_request& request, std::size_t max_bytes);
 
 /// A message from another replica.
 struct from_peer {

@@ -47,8 +47,8 @@ decode_result read_from_peer(const json_value& root, const inbound_header& heade
   if (reader.failed()) {
     return with_context(header, reader.error());
   }
-  if (const auto error = validate_message(std::get<from_peer>(result).message); !error.empty()) {
-    return with_context(header, {decode_error_kind::inconsistent, std::string(error)});
+  if (const auto valid = validate_message(std::get<from_peer>(result).message); !valid) {
+    return with_context(header, {decode_error_kind::inconsistent, std::string(valid.error())});
   }
   return result;
 }
@@ -92,9 +92,10 @@ decode_result read_request(const json_value& root, const inbound_header& header,
   if (reader.failed()) {
     return invalid_request{std::move(request.id), reader.error().text};
   }
-  auto error = header.type == types::get ? "" : check_request_size(request, transport.max_datagram_bytes);
-  if (!error.empty()) {
-    return invalid_request{std::move(request.id), std::move(error)};
+  if (header.type != types::get) {
+    if (auto fits = check_request_size(request, transport.max_datagram_bytes); !fits) {
+      return invalid_request{std::move(request.id), std::move(fits.error())};
+    }
   }
   return request;
 }
@@ -148,13 +149,14 @@ decode_result read_message(const json_value& root, const directory& replicas, co
                 : read_from_client(root, header, transport);
 }
 
-std::string check_request_size(const client_request& request, std::size_t max_bytes) {
+std::expected<void, std::string> check_request_size(const client_request& request, std::size_t max_bytes) {
   auto needed = append_overhead_bytes + wire_bytes(request);
   for (std::size_t n = 0; n < request.command.size(); ++n)
     needed = std::max(needed, reply_overhead_bytes + max_request_id_bytes + json_bytes(request.command[n]));
   if (needed <= max_bytes)
     return {};
-  return fmt::format("request too large: needs a message of {} bytes, the limit is {}", needed, max_bytes);
+  return std::unexpected(
+      fmt::format("request too large: needs a message of {} bytes, the limit is {}", needed, max_bytes));
 }
 
 } // namespace troupe::json

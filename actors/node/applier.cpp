@@ -343,12 +343,12 @@ void applier::run_next_read(instant at) {
     run_task(request);
     return count_finished(queue, request);
   } else {
-    auto failure = failure_of(read_has_thrown, [&] { result.value = state_->read(request.command, {}); });
+    auto read = try_call(read_has_thrown, [&] { result.value = state_->read(request.command, {}); });
     if (result.value.size() > max_node_payload_bytes)
-      failure = reply_too_large;
+      read = std::unexpected(reply_too_large);
     after_call(state_call::read);
-    result = failure ? reply{outcome::no_effect, std::move(*failure)}
-                     : reply{outcome::ok, std::move(result.value), {}, progress_.applied().value};
+    result = read ? reply{outcome::ok, std::move(result.value), {}, progress_.applied().value}
+                  : reply{outcome::no_effect, std::move(read.error())};
   }
   if (&queue == &reads_ && (!quorum_.is_all_confirmed() || !held_reads_.empty())) {
     held_read_bytes_ += result.value.size();
@@ -374,19 +374,18 @@ void applier::run_task(const submission& request) {
   if (!request.caller->claim())
     return;
   auto& task = *request.task;
-  std::optional<std::string> failure;
+  std::expected<void, std::string> done;
   if (task.backup && backup_ && !backup_->has_failed()) {
-    failure = backup_is_running;
+    done = std::unexpected(backup_is_running);
   } else if (task.backup) {
     backup_.emplace(task.backup, settings_.application);
   } else {
-    failure = failure_of("the function has thrown: ", [&] {
-      std::exchange(task.function, nullptr)(state_->inner(), progress_.applied());
-    });
+    done = try_call("the function has thrown: ",
+                    [&] { std::exchange(task.function, nullptr)(state_->inner(), progress_.applied()); });
     after_call(state_call::read);
   }
-  const reply result = failure ? reply{outcome::no_effect, std::move(*failure)}
-                               : reply{outcome::ok, "", {}, progress_.applied().value};
+  const reply result = done ? reply{outcome::ok, "", {}, progress_.applied().value}
+                            : reply{outcome::no_effect, std::move(done.error())};
   record_reply(request.ticket, result);
   request.caller->deliver(result);
 }

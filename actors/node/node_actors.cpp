@@ -10,8 +10,8 @@ namespace troupe::actors {
 namespace {
 
 raft_setup make_raft_setup(node_actors_setup& setup) {
-  if (const auto problem = raft::validate_options(setup.raft))
-    throw std::invalid_argument(*problem);
+  if (const auto valid = raft::validate_options(setup.raft); !valid)
+    throw std::invalid_argument(valid.error());
   setup.host.pack_entry = trace::pack_request;
   setup.raft.make_snapshot_reader = node_state::make_header_reader; // the application's code could block Raft
   return {.self = setup.node.self,

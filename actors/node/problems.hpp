@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include <optional>
+#include <expected>
 #include <stdexcept>
 
 namespace troupe::actors {
@@ -86,15 +86,15 @@ inline node_status stopped(node_status status, std::string_view reason) {
   return status;
 }
 
-/// Calls code of the user that does not change the state, and returns why that has failed. An exception must
+/// Calls code of the user that does not change the state, and fails if that throws. An exception must
 /// not stop a node, because the same call would stop the others too.
-std::optional<std::string> failure_of(std::string_view prefix, const auto& call) try {
+std::expected<void, std::string> try_call(std::string_view prefix, const auto& call) try {
   call();
-  return std::nullopt;
+  return {};
 } catch (const std::exception& error) {
-  return fmt::format("{}{}", prefix, printable(error.what(), 1'000));
+  return std::unexpected(fmt::format("{}{}", prefix, printable(error.what(), 1'000)));
 } catch (...) {
-  return fmt::format("{}an unknown exception", prefix);
+  return std::unexpected(fmt::format("{}an unknown exception", prefix));
 }
 
 } // namespace troupe::actors

@@ -49,7 +49,7 @@ void replicated_state::begin_load(const install_snapshot& message) {
     load_->hasher.emplace();
 }
 
-std::optional<std::string> replicated_state::load_chunk() {
+std::expected<void, std::string> replicated_state::load_chunk() {
   auto& [snapshot, offset] = load_->progress;
   const auto size = snapshot->data->size();
   // Twice the size of a part, which can be slightly oversized, so that stored blocks are read whole.
@@ -57,12 +57,13 @@ std::optional<std::string> replicated_state::load_chunk() {
   offset += chunk.size();
   if (load_->hasher)
     load_->hasher->add_chunk(chunk);
-  auto error = load_->reader->read(chunk, offset == size);
-  if (error)
+  if (auto error = load_->reader->read(chunk, offset == size)) {
     load_.reset();
-  else if (offset == size)
+    return std::unexpected(std::move(*error));
+  }
+  if (offset == size)
     finish_load();
-  return error;
+  return {};
 }
 
 void replicated_state::finish_load() {
@@ -77,11 +78,11 @@ void replicated_state::finish_load() {
   set_last_snapshot(snapshot.last_index, snapshot.data, 0);
 }
 
-std::optional<std::string> replicated_state::load_snapshot(const install_snapshot& message) {
-  std::optional<std::string> error;
+std::expected<void, std::string> replicated_state::load_snapshot(const install_snapshot& message) {
+  std::expected<void, std::string> loaded;
   for (begin_load(message); load_;)
-    error = load_chunk();
-  return error;
+    loaded = load_chunk();
+  return loaded;
 }
 
 void replicated_state::load_parsed(raft::snapshot_ptr snapshot,

@@ -8,6 +8,7 @@
 #include "protocol/state_checksum.hpp"
 #include "protocol/state_machine.hpp"
 
+#include <expected>
 #include <memory>
 #include <optional>
 #include <string>
@@ -39,7 +40,7 @@ class replicated_state {
   /// @param allocated_bytes  what applying it has allocated, if that can be much more than its size
   void record_applied(const raft::entry& entry, std::size_t allocated_bytes = 0);
 
-  // ---- loading. The functions return an error message if the snapshot cannot be parsed, and propagate the
+  // ---- loading. The functions fail if the snapshot cannot be parsed, and propagate the
   // exceptions of `snapshot_data`.
 
   struct load_progress {
@@ -49,9 +50,9 @@ class replicated_state {
   /// Aborts any snapshot that is being taken or loaded.
   void begin_load(const install_snapshot& message);
   /// Parses one chunk, and replaces the state after the last. Precondition: `loading()` is not null.
-  std::optional<std::string> load_chunk();
+  std::expected<void, std::string> load_chunk();
   /// Loads a snapshot in one step.
-  std::optional<std::string> load_snapshot(const install_snapshot& message);
+  std::expected<void, std::string> load_snapshot(const install_snapshot& message);
   /// Replaces the state with a snapshot from the leader that `parsed` has read without an error.
   void load_parsed(raft::snapshot_ptr snapshot, std::unique_ptr<raft::snapshot_reader> parsed);
   /// Null unless a snapshot is being loaded.

@@ -54,7 +54,7 @@ file_sink::file_sink(const std::string& path, const header& metadata, open_mode 
       descriptor_(mode == open_mode::numbered ? open_numbered(path_) : open_for_writing(path, mode)) {
   if (descriptor_ < 0)
     throw std::runtime_error(fmt::format("{}: {}", path_, std::strerror(errno)));
-  error_ = write_text_to_file(format(metadata));
+  error_ = write_text_to_file(format(metadata)).error_or("");
   try {
     writer_ = std::thread([this] { writer_loop(); });
   } catch (...) {
@@ -156,7 +156,7 @@ void file_sink::writer_loop() {
     text.clear();
     if (error.empty()) { // otherwise the last line would wait for records that are dropped anyway
       printer.print(records, text);
-      error = write_text_to_file(text += last_line);
+      error = write_text_to_file(text += last_line).error_or("");
     }
     if (!error.empty() && !last_line.empty())
       replace_end_of_file(last_line);
@@ -169,13 +169,12 @@ void file_sink::writer_loop() {
   }
 }
 
-/// Returns an error message, or an empty string on success.
-std::string file_sink::write_text_to_file(std::string_view text) const {
+std::expected<void, std::string> file_sink::write_text_to_file(std::string_view text) const {
   while (!text.empty())
     if (const auto written = ::write(descriptor_, text.data(), text.size()); written >= 0)
       text.remove_prefix(static_cast<std::size_t>(written));
     else if (errno != EINTR)
-      return fmt::format("{}: {}", path_, std::strerror(errno));
+      return std::unexpected(fmt::format("{}: {}", path_, std::strerror(errno)));
   return {};
 }
 

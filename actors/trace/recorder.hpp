@@ -11,6 +11,7 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -178,7 +179,7 @@ class file_sink : public sink {
     return pending_.empty() && last_line_.empty() && !is_writing_ && !close_requested_;
   }
   void writer_loop();
-  std::string write_text_to_file(std::string_view text) const;
+  std::expected<void, std::string> write_text_to_file(std::string_view text) const;
   void replace_end_of_file(std::string_view line) const;
 
   std::string path_;

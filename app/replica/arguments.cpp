@@ -181,8 +181,8 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
     throw std::invalid_argument("missing arguments: [<port>] <id> <peer>... (see --help)");
   auto simulator = parse_simulator_address(args, transport);
   apply(timeouts, raft);
-  if (const auto error = validate_options(raft))
-    throw std::invalid_argument(*error);
+  if (const auto valid = validate_options(raft); !valid)
+    throw std::invalid_argument(valid.error());
   auto directory = json::directory(args[0], {args.begin() + 1, args.end()});
   if (prefix && !trace.empty())
     trace += '.' + to_string(directory.self());

@@ -27,8 +27,8 @@ core::core(replica_id self, configuration initial, const options& opts, instant 
     : self_(self), options_(opts), rng_state_(opts.seed ^ (std::uint64_t{self.value} << 32)),
       advisor_(opts, now), hard_state_(recovered.hard_state), log_(opts.entry_size, recovered.source),
       snapshot_(recovered.snapshot), now_(now) {
-  if (const auto error = validate_options(opts))
-    throw invariant_violation(*error);
+  if (const auto valid = validate_options(opts); !valid)
+    throw invariant_violation(valid.error());
   if (snapshot_) {
     log_.reset(snapshot_->last_index, snapshot_->last_term);
     initial = snapshot_->configuration;

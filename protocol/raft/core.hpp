@@ -88,7 +88,7 @@ class core {
   duration response_timeout() const { return advisor_.response_timeout(); }
   const leader_fitness& fitness() const { return advisor_.fitness(); }
   /// Why a configuration change would be rejected now, or null if one is allowed.
-  const char* reconfigure_error() const;
+  std::expected<void, std::string_view> may_reconfigure() const;
 
  private:
   using role_variant = std::variant<follower, pre_candidate, candidate, leader>; ///< in `role_kind` order
@@ -224,7 +224,7 @@ class core {
   log_index min_follower_index() const;
   log_index compaction_index(const compact& in) const;
   bool has_entry(log_index index, term_number term) const;
-  std::optional<std::string> stage_chunk(snapshot_chunk& message);
+  std::expected<void, std::string> stage_chunk(snapshot_chunk& message);
   void abandon_incoming_snapshot();
   void install_snapshot(staged_snapshot staged);
 

@@ -81,49 +81,50 @@ bool is_strictly_sorted(const std::vector<replica_id>& ids) {
   return std::adjacent_find(ids.begin(), ids.end(), std::greater_equal<>()) == ids.end();
 }
 
-std::optional<std::string> validate_config_change(const configuration& from, const configuration& to) {
+std::expected<void, std::string_view> validate_config_change(const configuration& from,
+                                                             const configuration& to) {
   if (to.voters.empty())
-    return "a configuration needs a voter";
+    return std::unexpected("a configuration needs a voter");
   if (!is_strictly_sorted(to.voters) || !is_strictly_sorted(to.learners))
-    return "configuration ids must be sorted and unique";
+    return std::unexpected("configuration ids must be sorted and unique");
   if (std::any_of(to.learners.begin(), to.learners.end(), [&](replica_id id) { return to.is_voter(id); }))
-    return "a member cannot be both voter and learner";
+    return std::unexpected("a member cannot be both voter and learner");
   std::vector<replica_id> changed;
   std::set_symmetric_difference(from.voters.begin(), from.voters.end(), to.voters.begin(), to.voters.end(),
                                 std::back_inserter(changed));
   if (changed.size() > 1)
-    return "majorities before and after must overlap: change one voter at a time";
-  return std::nullopt;
+    return std::unexpected("majorities before and after must overlap: change one voter at a time");
+  return {};
 }
 
 } // namespace
 
-/// Returns why the configuration cannot change now, or null (thesis 4.1).
+/// Fails if the configuration cannot change now (thesis 4.1).
 ///
 /// Replicas adopt a change at different times, so two configurations are in use at once. If they differ by
 /// one voter, any majorities of the two still overlap. That is not so after two changes, and the second must
 /// therefore wait until the first is committed. Drill: pitfall-25-one-change-at-a-time.
-const char* core::reconfigure_error() const {
+std::expected<void, std::string_view> core::may_reconfigure() const {
   const auto* state = as_leader();
   if (!state)
-    return "only a leader can change the configuration";
+    return std::unexpected("only a leader can change the configuration");
   if (state->transfer)
-    return "no change during a leadership transfer";
+    return std::unexpected("no change during a leadership transfer");
   // An earlier leader may have left another change on a minority, which would differ from this one by two
   // voters. Once an entry of this term is committed, no replica with that change can be elected (the errata
   // of 2015). Drill: thesis-4-1-two-leaders-change-members.
   if (commit_ < state->term_start)
-    return "no change before an entry of this term is committed";
+    return std::unexpected("no change before an entry of this term is committed");
   if (configurations_.back().first > commit_)
-    return "no change before the last one is committed";
-  return nullptr;
+    return std::unexpected("no change before the last one is committed");
+  return {};
 }
 
 void core::handle(reconfigure& in) {
-  if (const auto* const error = reconfigure_error())
-    return reject(error);
-  if (auto error = validate_config_change(active_configuration(), in.configuration))
-    return reject(std::move(*error));
+  if (const auto allowed = may_reconfigure(); !allowed)
+    return reject(std::string(allowed.error()));
+  if (const auto valid = validate_config_change(active_configuration(), in.configuration); !valid)
+    return reject(std::string(valid.error()));
   end_lease(); // after two changes, a quorum need not include any voter that the lease relies on
   append_new(std::move(in.configuration));
   leader_state().uncommitted_bytes += log_.bytes_at(log_.last_index());

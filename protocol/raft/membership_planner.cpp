@@ -134,7 +134,7 @@ class planner {
 
 std::optional<input> next_membership_change(const std::vector<replica_id>& desired, const core& leader,
                                             instant now, log_index desired_since) {
-  return leader.reconfigure_error() ? std::nullopt : planner(desired, leader, now, desired_since).next();
+  return leader.may_reconfigure() ? planner(desired, leader, now, desired_since).next() : std::nullopt;
 }
 
 replica_id pick_transferee(const core& leader, instant now) {

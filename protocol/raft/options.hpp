@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -112,7 +113,6 @@ struct options {
   std::size_t entry_size_limit() const { return std::max(max_append_bytes, max_entry_bytes); }
 };
 
-/// Returns a one-line error, or nullopt if the options are valid.
-std::optional<std::string> validate_options(const options& opts);
+std::expected<void, std::string> validate_options(const options& opts);
 
 } // namespace troupe::raft

@@ -163,27 +163,27 @@ void core::on_message(replica_id from, snapshot_chunk& message) {
         .reader = options_.make_snapshot_reader ? options_.make_snapshot_reader() : nullptr};
   const bool is_heartbeat = message.data.empty() && !message.done;
   if (message.offset == incoming_snapshot_->size && !incoming_snapshot_->is_complete && !is_heartbeat)
-    if (auto error = stage_chunk(message)) {
+    if (auto staged = stage_chunk(message); !staged) {
       abandon_incoming_snapshot();
-      return reject(std::move(*error));
+      return reject(std::move(staged.error()));
     }
   send_after_persist(from, snapshot_reply{hard_state_.term, message.sequence, incoming_snapshot_->size, {}});
 }
 
-/// Passes the next chunk to storage, or returns why it is invalid.
-std::optional<std::string> core::stage_chunk(snapshot_chunk& message) {
+/// Passes the next chunk to storage, unless it is invalid.
+std::expected<void, std::string> core::stage_chunk(snapshot_chunk& message) {
   auto& incoming = *incoming_snapshot_;
   if (incoming.size + message.data.size() > options_.max_snapshot_bytes)
-    return fmt::format("snapshot exceeds {} bytes", options_.max_snapshot_bytes);
+    return std::unexpected(fmt::format("snapshot exceeds {} bytes", options_.max_snapshot_bytes));
   if (incoming.reader) {
     if (const auto error = incoming.reader->read(message.data, message.done))
-      return fmt::format("invalid snapshot: {}", *error);
+      return std::unexpected(fmt::format("invalid snapshot: {}", *error));
     incoming.header.time = incoming.reader->time();
   }
   incoming.size += message.data.size();
   incoming.is_complete = message.done;
   effects_.write.received_part = {message.last_index, message.offset, std::move(message.data), message.done};
-  return std::nullopt;
+  return {};
 }
 
 void core::abandon_incoming_snapshot() {

@@ -68,10 +68,10 @@ std::optional<frame> decode_frame(std::string_view bytes, std::string& error) {
     decoded = raft_frame{std::move(*chunk)};
   }
   if (const auto* const raft_payload = std::get_if<raft_frame>(&decoded))
-    if (const auto problem = validate_message(raft_payload->message); !problem.empty()) {
+    if (const auto valid = validate_message(raft_payload->message); !valid) {
       const auto type =
           std::visit([](const auto& payload) { return payload.type_name; }, raft_payload->message);
-      error = fmt::format("invalid {}: {}", type, problem);
+      error = fmt::format("invalid {}: {}", type, valid.error());
       return std::nullopt;
     }
   return decoded;

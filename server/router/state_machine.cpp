@@ -66,8 +66,10 @@ std::optional<std::string> state_machine::load_step() {
   if (free_step())
     return std::nullopt;
   const auto snapshot = loading()->snapshot;
-  if (auto error = progress_.load_chunk(); error || loading())
-    return error;
+  if (auto loaded = progress_.load_chunk(); !loaded)
+    return std::move(loaded.error());
+  if (loading())
+    return std::nullopt;
   // Keep the checksum of a stored snapshot only if all members run this version. Another version may have
   // written a snapshot from disk, and may serialize the same state differently.
   if (!is_load_from_leader_ && !cluster().all_members_run(supported_version()))

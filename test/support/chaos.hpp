@@ -22,7 +22,7 @@ void check_generated_schedules(const auto& generate) {
   for (std::uint64_t seed = 1; seed <= 500; ++seed) {
     CAPTURE(seed);
     const auto plan = generate(seed);
-    CHECK_FALSE(raft::validate_options(plan.setup.raft).has_value());
+    CHECK(raft::validate_options(plan.setup.raft).has_value());
     const auto [slowest, fastest] =
         std::minmax_element(plan.setup.clock_rates.begin(), plan.setup.clock_rates.end());
     // The lease on the slowest clock expires before leader stickiness on the fastest.

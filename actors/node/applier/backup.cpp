@@ -36,10 +36,11 @@ std::optional<std::uint64_t> verify_checksum(const disk::file& file) {
   }
 }
 
-/// Loads the rest of a backup of `size` bytes, and returns the parser's error.
+/// Loads the rest of a backup of `size` bytes.
 /// @param first  what follows the header in the first part
-std::optional<std::string> load_parts(state_machine& state, const state_machine_factory& make_state,
-                                      std::string_view first, std::uint64_t size, const auto& read_part) {
+std::expected<void, std::string> load_parts(state_machine& state, const state_machine_factory& make_state,
+                                            std::string_view first, std::uint64_t size,
+                                            const auto& read_part) {
   const auto reader = call_state("make_state or make_snapshot_reader",
                                  [&] { return state.make_snapshot_reader_with(make_state); });
   const auto parse = [&](std::string_view part, std::uint64_t offset) {
@@ -48,9 +49,10 @@ std::optional<std::string> load_parts(state_machine& state, const state_machine_
   auto error = parse(first, 0);
   for (std::uint64_t offset = part_bytes; offset < size && !error; offset += part_bytes)
     error = parse(read_part(offset), offset);
-  if (!error)
-    call_state("load_snapshot", [&] { state.load_snapshot(*reader); });
-  return error;
+  if (error)
+    return std::unexpected(std::move(*error));
+  call_state("load_snapshot", [&] { state.load_snapshot(*reader); });
+  return {};
 }
 
 } // namespace
@@ -83,13 +85,14 @@ bool backup_producer::advance(const node_state& state, const replicated_state& p
   }
   std::string part;
   bool is_last = false;
-  if (auto failure =
-          failure_of(fmt::format("cannot save the state at index {}: ", progress.applied().value), [&] {
-            if (!view_)
-              part = take_view(state, progress);
-            is_last = view_->write_chunk(part, part_bytes);
-          })) {
-    sink_->fail(std::move(*failure));
+  if (auto saved = try_call(fmt::format("cannot save the state at index {}: ", progress.applied().value),
+                            [&] {
+                              if (!view_)
+                                part = take_view(state, progress);
+                              is_last = view_->write_chunk(part, part_bytes);
+                            });
+      !saved) {
+    sink_->fail(std::move(saved.error()));
     return false;
   }
   hasher_.add_chunk(part);
@@ -136,10 +139,10 @@ loaded_state read_backup(const disk::file& file, const std::string& path, std::s
                        loaded.index);
   };
   loaded.state = make_state();
-  const auto error = explaining(
+  const auto parsed = explaining(
       explain, [&] { return load_parts(*loaded.state, make_state, header.take_rest(), *size, read_part); });
-  if (error)
-    throw disk::disk_error(explain(*error));
+  if (!parsed)
+    throw disk::disk_error(explain(parsed.error()));
   return loaded;
 }
 

@@ -35,10 +35,12 @@ const node_member* node_members::find_joiner(cluster::directory_id directory,
   });
 }
 
-std::string_view node_members::join_problem(std::string_view name) const {
+std::expected<void, std::string_view> node_members::may_join(std::string_view name) const {
   if (members_.size() >= max_members && find(name) == nullptr)
-    return "it has 21 members, which is the limit. Remove one first";
-  return last_id_ >= max_id ? "it has used up its ids" : "";
+    return std::unexpected("it has 21 members, which is the limit. Remove one first");
+  if (last_id_ >= max_id)
+    return std::unexpected("it has used up its ids");
+  return {};
 }
 
 void node_members::on_configuration(const raft::configuration& committed) {
@@ -59,7 +61,7 @@ void node_members::begin_leaving(const node_member& former) {
 }
 
 void node_members::on_join(const admit_member& join) {
-  if (!is_current(join) || !join_problem(join.name).empty())
+  if (!is_current(join) || !may_join(join.name))
     return;
   if (const auto* const namesake = find(join.name))
     begin_leaving(*namesake);
@@ -67,14 +69,16 @@ void node_members::on_join(const admit_member& join) {
 }
 
 /// A learner that is reachable can take the place of a voter. One that is not does no harm.
-std::string node_members::removal_problem(const node_member& removed, const remove_member& removal) const {
+std::expected<void, std::string> node_members::may_remove(const node_member& removed,
+                                                          const remove_member& removal) const {
   const auto& name = removal.name;
   if (removed.id > removal.last_id) // a delayed removal must not hit a successor
-    return fmt::format("{} has joined only recently, and the caller's node did not know it yet. Call again "
-                       "if it is the one to remove",
-                       name);
+    return std::unexpected(
+        fmt::format("{} has joined only recently, and the caller's node did not know it yet. Call again "
+                    "if it is the one to remove",
+                    name));
   if (members_.size() == 1)
-    return "the last member cannot be removed";
+    return std::unexpected("the last member cannot be removed");
   std::size_t reachable = 0;
   std::vector<std::string_view> missing;
   for (const auto& node : members_)
@@ -83,11 +87,13 @@ std::string node_members::removal_problem(const node_member& removed, const remo
     else if (&node != &removed && configuration_.is_voter(node.id))
       missing.emplace_back(node.name);
   if (reachable == 0 && missing.empty())
-    return fmt::format("the leader can reach no member that could take the place of {}", name);
+    return std::unexpected(
+        fmt::format("the leader can reach no member that could take the place of {}", name));
   if (reachable <= missing.size())
-    return fmt::format("without {}, the cluster would lose its quorum, because the leader cannot reach {}. "
-                       "Bring those back, or remove them first",
-                       name, fmt::join(missing, ", "));
+    return std::unexpected(
+        fmt::format("without {}, the cluster would lose its quorum, because the leader cannot reach {}. "
+                    "Bring those back, or remove them first",
+                    name, fmt::join(missing, ", ")));
   return {};
 }
 
@@ -95,8 +101,8 @@ admin_result node_members::on_removal(const remove_member& removal) {
   const auto* const removed = find(removal.name);
   if (removed == nullptr)
     return admin_rejected{fmt::format("no member is named {}", quote(removal.name))};
-  if (auto problem = removal_problem(*removed, removal); !problem.empty())
-    return admin_rejected{std::move(problem)};
+  if (auto allowed = may_remove(*removed, removal); !allowed)
+    return admin_rejected{std::move(allowed.error())};
   const auto id = removed->id;
   begin_leaving(*removed);
   erase(*removed);

@@ -7,6 +7,7 @@
 #include "protocol/node_messages.hpp"
 #include "protocol/raft/entry.hpp"
 
+#include <expected>
 #include <optional>
 
 namespace troupe::actors {
@@ -43,8 +44,7 @@ class node_members : public cluster::member_list<node_member> {
   /// The member that this directory has become, until that first starts. Afterwards, an empty directory with
   /// the same id is an old copy.
   const node_member* find_joiner(cluster::directory_id directory, const cluster::listed_member& sender) const;
-  /// Why no node of this name can join; empty if one can.
-  std::string_view join_problem(std::string_view name) const;
+  std::expected<void, std::string_view> may_join(std::string_view name) const;
   /// Whether any member has ever been removed or replaced.
   bool has_lost_member() const { return last_id_.value >= members_.size(); }
   /// Whether the cluster was restored, and has neither had a second voter since, nor become a pair by a
@@ -75,8 +75,7 @@ class node_members : public cluster::member_list<node_member> {
 
  private:
   bool is_configured(replica_id id) const;
-  /// Why this member must stay; empty if it may go.
-  std::string removal_problem(const node_member& removed, const remove_member& removal) const;
+  std::expected<void, std::string> may_remove(const node_member& removed, const remove_member& removal) const;
   void begin_leaving(const node_member& former);
 
   std::vector<node_member> leaving_;

@@ -214,9 +214,8 @@ std::optional<index_range> node_state::apply_upgrade_entry(const upgrade_entry& 
 
 std::string node_state::unreadable_entry() const {
   std::string sentence;
-  const auto failure =
-      failure_of("unreadable_entry has thrown: ", [&] { sentence = inner().unreadable_entry(); });
-  return failure.value_or(printable(sentence, 1'000));
+  const auto call = try_call("unreadable_entry has thrown: ", [&] { sentence = inner().unreadable_entry(); });
+  return call.error_or(printable(sentence, 1'000));
 }
 
 std::unique_ptr<snapshot_writer> node_state::take_snapshot() {

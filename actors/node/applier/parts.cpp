@@ -25,12 +25,12 @@ struct load_verifier final : raft::snapshot_reader {
   explicit load_verifier(const snapshottable& verified) : state(verified) {}
   std::optional<std::string> read(std::string_view chunk, bool is_last) override {
     std::optional<std::string> error;
-    const auto failure = failure_of("", [&] {
+    const auto call = try_call("", [&] {
       if (!inner)
         inner = state.make_snapshot_reader();
       error = inner->read(chunk, is_last);
     });
-    return failure ? failure : error;
+    return call ? error : call.error();
   }
   const snapshottable& state;
   std::unique_ptr<raft::snapshot_reader> inner;
@@ -69,23 +69,23 @@ void applier::check_offered_part() {
   offset += chunk.size();
   is_accepted = offset == data.size();
   std::optional<std::string> error;
-  const auto failure = failure_of("", [&] {
+  const auto call = try_call("", [&] {
     if (!reader)
       reader = state_->make_snapshot_reader();
     error = reader->read(chunk, is_accepted);
   });
-  if (failure && failure->starts_with(program_is_older))
-    throw std::runtime_error(*failure);
-  if (failure || error)
-    throw unloadable_snapshot_error(offer.sender, offer.staged.last_index, failure ? *failure : *error);
+  if (!call && call.error().starts_with(program_is_older))
+    throw std::runtime_error(call.error());
+  if (!call || error)
+    throw unloadable_snapshot_error(offer.sender, offer.staged.last_index, call ? *error : call.error());
   if (is_accepted)
     send(actors_->raft, snapshot_accepted{offer.staged});
 }
 
 void applier::load_part() {
   const auto index = progress_.loading()->snapshot->last_index;
-  if (const auto error = loading_snapshot(index, [&] { return progress_.load_chunk(); }))
-    throw std::runtime_error(cannot_load(index, *error));
+  if (const auto loaded = loading_snapshot(index, [&] { return progress_.load_chunk(); }); !loaded)
+    throw std::runtime_error(cannot_load(index, loaded.error()));
   if (!progress_.loading())
     on_snapshot_loaded();
 }

@@ -24,17 +24,18 @@ bool is_valid(const bootstrap_reply& reply) {
          std::ranges::all_of(reply.members, [](const endpoint& member) { return is_valid(member); });
 }
 
-std::string_view problem_of(const frame& decoded) {
+std::expected<void, std::string_view> validate(const frame& decoded) {
   if (const auto* const raft = std::get_if<for_raft>(&decoded))
     return validate_message(raft->message);
-  if (const auto* const handshake = std::get_if<hello>(&decoded))
-    return is_valid(handshake->sender) ? "" : "its name or its address is invalid";
-  if (const auto* const reply = std::get_if<bootstrap_reply>(&decoded))
-    return is_valid(*reply) ? "" : "it names invalid members";
+  if (const auto* const handshake = std::get_if<hello>(&decoded); handshake && !is_valid(handshake->sender))
+    return std::unexpected("its name or its address is invalid");
+  if (const auto* const reply = std::get_if<bootstrap_reply>(&decoded); reply && !is_valid(*reply))
+    return std::unexpected("it names invalid members");
   const auto* const node = std::get_if<for_node>(&decoded);
   const auto* const request = node ? std::get_if<node_request>(&node->message) : nullptr;
-  return request && !(request->is_valid() && request->sequence) ? "a request has no command, or no number"
-                                                                : "";
+  if (request && !(request->is_valid() && request->sequence))
+    return std::unexpected("a request has no command, or no number");
+  return {};
 }
 
 } // namespace
@@ -48,7 +49,7 @@ std::optional<frame> decode(std::string_view bytes, std::string& error) {
   const auto* const node = std::get_if<for_node>(&*decoded);
   const bool is_replicated = node != nullptr && std::holds_alternative<node_request>(node->message);
   error = (is_replicated ? in.is_at_end() : encoding::skip_added_fields(in))
-              ? problem_of(*decoded)
+              ? validate(*decoded).error_or("")
               : "it does not speak the protocol of troupe::node";
   if (!error.empty())
     decoded.reset();

@@ -322,26 +322,29 @@ void peer_connections::on_accepted(connection_ptr accepted) {
   handshakes_.push_back({std::move(accepted), host_.now()});
 }
 
-/// Returns why the sender is refused, in words that make sense at both ends; empty if it is not.
-std::string peer_connections::check_hello(const frames::hello& hello, const connection& source) const {
+/// The words of the error make sense at both ends.
+std::expected<void, std::string> peer_connections::check_hello(const frames::hello& hello,
+                                                               const connection& source) const {
   const auto& own_name = identity_.name;
   const auto name = printable(hello.sender.name);
   if (hello.version != frames::protocol_version)
-    return fmt::format("{} speaks version {} of the protocol, and {} version {}", name, hello.version,
-                       own_name, frames::protocol_version);
+    return std::unexpected(fmt::format("{} speaks version {} of the protocol, and {} version {}", name,
+                                       hello.version, own_name, frames::protocol_version));
   if (const auto certified = source.certificate_name(); certified && *certified != hello.sender.name)
-    return fmt::format("{} has a certificate that was issued to {}", name, printable(*certified));
+    return std::unexpected(
+        fmt::format("{} has a certificate that was issued to {}", name, printable(*certified)));
   if (hello.application != identity_.application)
-    return fmt::format("{} runs the application {}, and {} runs {}", name, printable(hello.application),
-                       own_name, identity_.application);
+    return std::unexpected(fmt::format("{} runs the application {}, and {} runs {}", name,
+                                       printable(hello.application), own_name, identity_.application));
   if (hello.receiver != own_name)
-    return fmt::format("{} has dialed {}, but has reached {}", name, printable(hello.receiver), own_name);
+    return std::unexpected(
+        fmt::format("{} has dialed {}, but has reached {}", name, printable(hello.receiver), own_name));
   if (hello.sender == identity_.self())
-    return fmt::format("two nodes are {} at {}", name, hello.sender.address);
+    return std::unexpected(fmt::format("two nodes are {} at {}", name, hello.sender.address));
   if (!identity_.uses_tls && !is_loopback_host(host_part(hello.sender.address)))
-    return fmt::format("{} is not on loopback, and {} has no peer_certs", name, own_name);
+    return std::unexpected(fmt::format("{} is not on loopback, and {} has no peer_certs", name, own_name));
   if (!find(hello.sender) && std::ranges::count(peers_, false, &peer::is_wanted) >= max_unknown_peers)
-    return fmt::format("too many nodes that {} does not know are connected to it", own_name);
+    return std::unexpected(fmt::format("too many nodes that {} does not know are connected to it", own_name));
   return {};
 }
 
@@ -390,8 +393,8 @@ void peer_connections::on_hello(handshake_list::iterator source, const frames::f
   const auto* const hello = std::get_if<frames::hello>(&received);
   if (!hello || source->is_refused)
     return on_closed(*link, "it does not begin with a handshake");
-  auto reason = check_hello(*hello, *link);
-  auto refusal = reason.empty() ? check_membership(*hello) : frames::refusal{std::move(reason)};
+  auto valid = check_hello(*hello, *link);
+  auto refusal = valid ? check_membership(*hello) : frames::refusal{std::move(valid.error())};
   if (!refusal)
     refusal = check_for_copy(*hello);
   if (!refusal) {

@@ -172,7 +172,7 @@ class peer_connections {
   void on_refusal(peer& to, const frames::refusal& refusal);
 
   void on_hello(handshake_list::iterator source, const frames::frame& received);
-  std::string check_hello(const frames::hello& hello, const connection& source) const;
+  std::expected<void, std::string> check_hello(const frames::hello& hello, const connection& source) const;
   std::optional<frames::refusal> check_membership(const frames::hello& hello) const;
   std::optional<frames::refusal> check_for_copy(const frames::hello& hello);
   void admit(const frames::hello& hello, const connection_ptr& link);

@@ -11,11 +11,11 @@ void backup_file::answer(reply result) {
 
 void backup_file::post(std::function<void()> step) {
   writer_.post([this, self = shared_from_this(), step = std::move(step)] {
-    auto failure = is_answered() ? std::nullopt : failure_of("", step);
-    if (failure || is_answered())
+    auto done = is_answered() ? std::expected<void, std::string>() : try_call("", step);
+    if (!done || is_answered())
       file_.reset();
-    if (failure)
-      answer({outcome::no_effect, std::move(*failure)});
+    if (!done)
+      answer({outcome::no_effect, std::move(done.error())});
   });
 }
 

@@ -251,7 +251,7 @@ void node::process::release() {
   };
   run_actors();
   try {
-    if (const auto error = parts.storage ? parts.storage->stop() : ""; !error.empty()) {
+    if (const auto error = parts.storage ? parts.storage->stop().error_or("") : ""; !error.empty()) {
       log(log_level::error, "storage failure: " + error);
     } else if (parts.storage) {
       parts.runtime->store_checkpoint();

@@ -115,8 +115,8 @@ class node::process final : actors::node_host,
   void on_damage(const std::string& damage);
   actors::host make_host();
   void fail(const std::string& reason);
-  std::string classify(const command& cmd, bool& is_read);
-  std::string enqueue(actors::submission& request, call& from);
+  std::expected<bool, std::string> is_read(const command& cmd);
+  std::expected<void, std::string> enqueue(actors::submission& request, call& from);
   void log(actors::log_level level, const std::string& text);
   void on_callback_exception(const std::string& message);
 

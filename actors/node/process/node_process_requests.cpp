@@ -151,8 +151,10 @@ void node::process::with_state(state_function function, freshness wanted, comple
 
 void node::process::submit_command(command cmd, freshness wanted, std::shared_ptr<call> from) {
   actors::submission request{.command = std::move(cmd), .wanted = wanted};
-  if (auto refusal = classify(request.command, request.is_read); !refusal.empty())
-    return from->refuse(std::move(refusal));
+  auto reads = is_read(request.command);
+  if (!reads)
+    return from->refuse(std::move(reads.error()));
+  request.is_read = *reads;
   if (wanted == freshness::stale && !request.is_read)
     return from->refuse(actors::write_cannot_be_stale);
   submit(std::move(request), std::move(from));
@@ -162,8 +164,8 @@ void node::process::submit(actors::submission request, std::shared_ptr<call> fro
   auto& waiting = *from;
   waiting.task = request.task;
   request.caller = std::move(from);
-  if (auto refusal = enqueue(request, waiting); !refusal.empty())
-    waiting.refuse(std::move(refusal));
+  if (auto taken = enqueue(request, waiting); !taken)
+    waiting.refuse(std::move(taken.error()));
 }
 
 void node::process::on_answered() {
@@ -201,39 +203,39 @@ void node::process::save_trace(const std::filesystem::path& file) {
   trace_->save(file);
 }
 
-/// Returns why the command is refused, or an empty string.
-std::string node::process::classify(const command& cmd, bool& is_read) try {
+/// Fails if the command is refused.
+std::expected<bool, std::string> node::process::is_read(const command& cmd) try {
   if (cmd.empty())
-    return "the command is empty";
+    return std::unexpected("the command is empty");
   if (const auto bytes = cmd.total_bytes() + cmd.size() * sizeof(std::uint32_t);
       bytes > max_node_payload_bytes)
-    return fmt::format("the command takes {} bytes, but the limit is {}", bytes, max_node_payload_bytes);
+    return std::unexpected(
+        fmt::format("the command takes {} bytes, but the limit is {}", bytes, max_node_payload_bytes));
   // A destructor that has been called from `is_read` holds the mutex, and may be waiting for this thread.
   std::unique_lock lock(classifier_mutex_, std::try_to_lock);
   while (!lock && !lock.try_lock_until(std::chrono::system_clock::now() + classifier_poll_interval))
     if (const std::lock_guard guard(mutex_); is_destroyed_)
-      return *refusal_;
+      return std::unexpected(*refusal_);
   const auto classifier = classifier_;
-  is_read = classifier && classifier->is_read(cmd);
-  return {};
+  return classifier && classifier->is_read(cmd);
 } catch (const std::exception& error) {
-  return fmt::format("is_read has thrown: {}", error.what());
+  return std::unexpected(fmt::format("is_read has thrown: {}", error.what()));
 } catch (...) {
-  return "is_read has thrown";
+  return std::unexpected("is_read has thrown");
 }
 
-/// Takes the request, unless it returns why it refuses it.
-std::string node::process::enqueue(actors::submission& request, call& from) {
+std::expected<void, std::string> node::process::enqueue(actors::submission& request, call& from) {
   const auto& cmd = request.command;
   const auto bytes = request_overhead_bytes + cmd.total_bytes() + cmd.size() * sizeof(std::string_view);
   const std::lock_guard lock(mutex_);
   if (refusal_)
-    return *refusal_;
+    return std::unexpected(*refusal_);
   if (const auto pending = pending_bytes_.load();
       pending > 0 && pending + bytes > options_.max_pending_bytes) {
     has_refused_ = true;
-    return fmt::format("too many requests are pending: they take {} bytes, and max_pending_bytes is {}",
-                       pending, options_.max_pending_bytes);
+    return std::unexpected(
+        fmt::format("too many requests are pending: they take {} bytes, and max_pending_bytes is {}", pending,
+                    options_.max_pending_bytes));
   }
   request.follows_refusal = !request.is_read && std::exchange(has_refused_, false);
   from.accept(bytes);

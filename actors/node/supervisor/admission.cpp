@@ -61,27 +61,29 @@ std::string admission::describe_conflict() const {
 }
 
 /// A join can replace a member, and cannot be undone. So the leader first connects back to the sender.
-std::string admission::refusal_of_leader(const endpoint& sender, cluster::directory_id directory) const {
+std::expected<void, std::string> admission::may_admit(const endpoint& sender,
+                                                      cluster::directory_id directory) const {
   if (identity_.listed.size() == 1)
-    return fmt::format(
-        "the initial_cluster of {0} lists no other node, so {0} would found a second cluster if "
-        "it lost its directory. Restart {0} with a list that has {1} too",
-        identity_.name, sender.name);
+    return std::unexpected(
+        fmt::format("the initial_cluster of {0} lists no other node, so {0} would found a second cluster if "
+                    "it lost its directory. Restart {0} with a list that has {1} too",
+                    identity_.name, sender.name));
   if (auto conflict = describe_conflict(); !conflict.empty())
-    return conflict;
-  if (const auto problem = members_.join_problem(sender.name); !problem.empty())
-    return std::string(problem);
+    return std::unexpected(std::move(conflict));
+  if (const auto allowed = members_.may_join(sender.name); !allowed)
+    return std::unexpected(std::string(allowed.error()));
   if (const auto reached = peers_.at(sender).reached; !reached || reached->directory != directory)
-    return fmt::format("its leader cannot reach this node at that node's own address, {}: {}", sender.address,
-                       reached ? "another directory of that name answers there" : peers_.at(sender).failure);
+    return std::unexpected(
+        fmt::format("its leader cannot reach this node at that node's own address, {}: {}", sender.address,
+                    reached ? "another directory of that name answers there" : peers_.at(sender).failure));
   const auto* const namesake = members_.find(sender.name);
   if (!namesake || namesake->address == sender.address)
     return {};
   const auto silence = silent_checks_.find(namesake->id);
   if (silence != silent_checks_.end() && silence->second >= min_silent_checks)
     return {};
-  return fmt::format("the member {} at {} has not been silent for {} s yet", sender.name, namesake->address,
-                     min_silent_checks);
+  return std::unexpected(fmt::format("the member {} at {} has not been silent for {} s yet", sender.name,
+                                     namesake->address, min_silent_checks));
 }
 
 admission::verdict admission::decide(const endpoint& sender, const cluster::bootstrap_request& request,
@@ -103,7 +105,9 @@ admission::verdict admission::decide(const endpoint& sender, const cluster::boot
         "good, destroy all nodes, and pass the result of load_directory or load_backup to restore";
   else if (leader != own.self)
     reply.refusal = "only its leader can";
-  else if (reply.refusal = refusal_of_leader(sender, request.directory); reply.refusal.empty())
+  else if (auto allowed = may_admit(sender, request.directory); !allowed)
+    reply.refusal = std::move(allowed.error());
+  else
     reply.last_id = members_.last_id();
 
   if (cluster::is_join_due(request, reply))

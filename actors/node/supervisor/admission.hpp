@@ -46,7 +46,7 @@ class admission {
   bool is_running(const node_member& member) const;
   bool is_reachable(const node_member& member) const;
   bool is_quorum(const std::vector<replica_id>& ids) const;
-  std::string refusal_of_leader(const endpoint& sender, cluster::directory_id directory) const;
+  std::expected<void, std::string> may_admit(const endpoint& sender, cluster::directory_id directory) const;
 
   const node_identity& identity_;
   const node_members& members_;

@@ -17,14 +17,16 @@ constexpr duration transfer_retry_pause = std::chrono::milliseconds(200);
 /// A leader gives up a transfer silently. After this long, it is asked again, and then says what is wrong.
 constexpr duration transfer_attempt_time = std::chrono::seconds(3);
 
-std::string transferee_problem(const node_member& member, const node_view& leader, const admission& reach) {
+std::expected<void, std::string> may_lead(const node_member& member, const node_view& leader,
+                                          const admission& reach) {
   const auto report = leader.health.reports.find(member.id);
   if (!leader.members.configuration().is_voter(member.id))
-    return member.name + " is a learner";
+    return std::unexpected(member.name + " is a learner");
   if (!reach.is_responsive(member) || report == leader.health.reports.end())
-    return "the leader cannot reach " + member.name;
+    return std::unexpected("the leader cannot reach " + member.name);
   if (!report->second.is_fit)
-    return member.name + " is not fit to lead, because it starts, lags, hangs, has a full disk or shuts down";
+    return std::unexpected(
+        member.name + " is not fit to lead, because it starts, lags, hangs, has a full disk or shuts down");
   return {};
 }
 
@@ -98,10 +100,12 @@ transfer_declined check_transfer(const std::string& name, const node_view& leade
   transfer_declined result;
   if (name.empty()) {
     for (const auto& member : leader.members.members()) {
-      const auto problem = member.id == leader.self ? "" : transferee_problem(member, leader, reach);
-      if (member.id != leader.self && problem.empty())
+      if (member.id == leader.self)
+        continue;
+      const auto is_fit = may_lead(member, leader, reach);
+      if (is_fit)
         return {};
-      add_problem(result.reason, problem);
+      add_problem(result.reason, is_fit.error());
     }
     result.is_permanent = result.reason.empty();
     result.reason = "no other member can lead: " + (result.is_permanent ? "there is none" : result.reason);
@@ -109,7 +113,7 @@ transfer_declined check_transfer(const std::string& name, const node_view& leade
     result.is_permanent = leader.has_started(); // until then, the table may be outdated
     result.reason = fmt::format("no member is named {}", quote(name));
   } else if (member->id != leader.self) {
-    result.reason = transferee_problem(*member, leader, reach);
+    result.reason = may_lead(*member, leader, reach).error_or("");
   }
   return result;
 }

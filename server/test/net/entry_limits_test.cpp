@@ -81,7 +81,7 @@ TEST_CASE("format limits: a peer takes the highest term and index, and no higher
     const auto high = (std::uint64_t{1} << 62U) - 1 + excess;
     for (const auto& chunk : {snapshot_chunk{{high}, {1}, {1}, {1}, {replica_id{0}}, {}, 0, "x"},
                               snapshot_chunk{{1}, {1}, {high}, {1}, {replica_id{0}}, {}, 0, "x"}})
-      CHECK(validate_message(chunk).empty() == (excess == 0));
+      CHECK(validate_message(chunk).has_value() == (excess == 0));
   }
 }
 

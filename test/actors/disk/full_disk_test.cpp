@@ -376,7 +376,7 @@ TEST_CASE_FIXTURE(space_fixture, "background storage: retries a stalled batch be
     leave_free(2 * segment_bytes);
     CHECK(sync().error.empty());
     storage.sync([](const auto&) {});
-    CHECK(storage.stop().empty());
+    CHECK(storage.stop().has_value());
   }
   CHECK(after_power_loss().entries.size() == 1);
 }

@@ -161,7 +161,7 @@ TEST_CASE("background storage: the caller writes a small batch, and the worker a
 
     storage.apply({std::nullopt, nullptr, std::nullopt, {make_entry(10'001, 1)}});
     CHECK_FALSE(storage.sync(count)); // `stop` writes it
-    CHECK(storage.stop().empty());
+    CHECK(storage.stop().has_value());
   }
   posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   disk::disk_log reopened(files, test_identity);
@@ -187,7 +187,7 @@ TEST_CASE("background storage: a job runs on the worker before the next batch, a
   may_end.release();
   REQUIRE(done.wait());
   storage.run_before_next_batch(job);
-  CHECK(storage.stop().empty());
+  CHECK(storage.stop().has_value());
   CHECK(syncs_seen == std::vector<std::uint64_t>{0, 1});
 }
 
@@ -288,8 +288,8 @@ TEST_CASE("background storage: stop returns the error of the last batch") {
   std::filesystem::remove(directory / "data/lock");
   storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
   CHECK_FALSE(storage.sync([](const actors::sync_result&) { FAIL("unexpected callback after stop()"); }));
-  CHECK(storage.stop() == directory / "data" + "/lock: was removed while it was in use");
-  CHECK(storage.stop().empty());
+  CHECK(storage.stop().error_or("") == directory / "data" + "/lock: was removed while it was in use");
+  CHECK(storage.stop().has_value());
 }
 
 TEST_CASE("background storage: stages a local snapshot, and then removes the segments that it covers") {
@@ -323,7 +323,7 @@ TEST_CASE("background storage: stages a local snapshot, and then removes the seg
     std::this_thread::yield();
   CHECK_FALSE(std::filesystem::exists(second_segment));
   CHECK_FALSE(done.try_wait());
-  CHECK(storage.stop().empty());
+  CHECK(storage.stop().has_value());
   CHECK(disk::recover(files, test_identity.self).state.snapshot->data->read() == "state");
 }
 

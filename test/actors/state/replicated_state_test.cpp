@@ -103,11 +103,11 @@ TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a snapshot has the index an
 
 TEST_CASE_FIXTURE(pacing_fixture,
                   "replicated state: the interval is the stored size, but at least half the size") {
-  REQUIRE_FALSE(progress.load_snapshot(installing(std::make_shared<compressed_data>(8'000))));
+  REQUIRE(progress.load_snapshot(installing(std::make_shared<compressed_data>(8'000))));
   CHECK(entries_until_snapshot() == 80);
-  REQUIRE_FALSE(progress.load_snapshot(installing(std::make_shared<compressed_data>(50))));
+  REQUIRE(progress.load_snapshot(installing(std::make_shared<compressed_data>(50))));
   CHECK(entries_until_snapshot() == 50);
-  REQUIRE_FALSE(progress.load_snapshot(installing(raft::make_snapshot_data(""))));
+  REQUIRE(progress.load_snapshot(installing(raft::make_snapshot_data(""))));
   CHECK(entries_until_snapshot() == 10);
 }
 
@@ -155,7 +155,7 @@ TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a stored snapshot that a lo
   state.text = "small";
   entries_until_snapshot();
   write_part();
-  REQUIRE_FALSE(progress.load_snapshot(installing(raft::make_snapshot_data("newer"))));
+  REQUIRE(progress.load_snapshot(installing(raft::make_snapshot_data("newer"))));
   entries_until_snapshot();
   CHECK_FALSE(confirm_part());
   CHECK(finish_snapshot().last_index == log_index{110});
@@ -168,9 +168,9 @@ TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a load replaces the state o
   for (std::uint64_t bytes = 0; progress.loading(); bytes += 200) {
     CHECK(progress.loading()->bytes == bytes);
     CHECK(state.text == before);
-    REQUIRE_FALSE(progress.load_chunk());
+    REQUIRE(progress.load_chunk());
   }
-  CHECK(progress.load_snapshot(installing(raft::make_snapshot_data(before + "!"))) == "corrupt");
+  CHECK(progress.load_snapshot(installing(raft::make_snapshot_data(before + "!"))).error_or("") == "corrupt");
   CHECK(state.text == loaded);
   CHECK(progress.applied() == log_index{100});
 }

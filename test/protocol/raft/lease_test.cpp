@@ -157,10 +157,10 @@ TEST_CASE("a replica makes promises only to the leader that it follows") {
 
 TEST_CASE("an on-demand lease must be shorter than the promise, and excludes a permanent lease") {
   auto opts = on_demand_options();
-  CHECK_FALSE(raft::validate_options(opts).has_value());
+  CHECK(raft::validate_options(opts).has_value());
   SUBCASE("too long") { opts.on_demand_lease = opts.promise_time; }
   SUBCASE("both") { opts.lease = 100ms; }
-  CHECK(raft::validate_options(opts).has_value());
+  CHECK_FALSE(raft::validate_options(opts).has_value());
 }
 
 TEST_SUITE_END();

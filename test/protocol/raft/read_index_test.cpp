@@ -230,9 +230,9 @@ TEST_CASE("pitfall 21: a leadership transfer revokes the lease for the rest of t
 TEST_CASE("pitfall 21: a lease is shorter than the smallest election timeout") {
   raft::options opts;
   opts.lease = opts.election_timeout_min;
-  CHECK(raft::validate_options(opts).has_value());
-  opts.lease = opts.election_timeout_min - 1ms;
   CHECK_FALSE(raft::validate_options(opts).has_value());
+  opts.lease = opts.election_timeout_min - 1ms;
+  CHECK(raft::validate_options(opts).has_value());
 }
 
 TEST_CASE("pitfall 21: a follower grants no vote for the minimum election timeout after leader contact") {

@@ -56,8 +56,8 @@ void check_quality(const link_quality& params, call_name call) {
 
 void check_raft_options(const raft::options& options) {
   const call_name option = "option raft";
-  if (const auto error = raft::validate_options(options))
-    throw_usage_error(option, *error);
+  if (const auto valid = raft::validate_options(options); !valid)
+    throw_usage_error(option, valid.error());
   // With shorter intervals, simulating a second could take hours.
   constexpr std::chrono::microseconds min_interval{100};
   check_duration("retry_min", options.retry_min, min_interval, max_delay, option);

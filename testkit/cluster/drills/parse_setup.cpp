@@ -206,8 +206,8 @@ bool read_setup_line(const std::string& name, reader& in, setup& config) {
 
 void check_setup(const setup& config, const std::string& file_name, std::size_t start_line) {
   const source_position start{file_name, start_line};
-  if (const auto error = raft::validate_options(config.raft))
-    throw_error(start, fmt::format("invalid options: {}", *error));
+  if (const auto valid = raft::validate_options(config.raft); !valid)
+    throw_error(start, fmt::format("invalid options: {}", valid.error()));
   check_members(config, start);
   for (std::size_t i = 0; i < config.logs.size(); ++i)
     for (std::size_t j = 0; j < i; ++j)

@@ -120,9 +120,9 @@ void course_cluster::check_request_size(const client_request& request, call_name
     return;
   check_usage(std::ranges::all_of(request.command.args(), is_utf8),
               "wire_format::course_json carries only UTF-8", call);
-  if (const auto error = json::check_request_size(request, replicas_.settings().transport.max_datagram_bytes);
-      !error.empty())
-    throw_usage_error(call, error);
+  if (const auto fits = json::check_request_size(request, replicas_.settings().transport.max_datagram_bytes);
+      !fits)
+    throw_usage_error(call, fits.error());
 }
 
 request_number course_cluster::register_request(command cmd, replica_id client, retry_policy retry,

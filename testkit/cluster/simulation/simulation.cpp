@@ -29,8 +29,9 @@ simulation_options completed(simulation_options options) {
   check_duration("the latency", options.storage_latency, {}, max_delay, "option storage_latency");
   check_raft_options(options.raft);
   check_usage(!options.recorder || options.trace_file.empty(), "recorder is set too", "option trace_file");
-  if (const auto error = options.members ? validate_members(*options.members) : ""; !error.empty())
-    throw_usage_error("option members", error);
+  if (options.members)
+    if (const auto valid = validate_members(*options.members); !valid)
+      throw_usage_error("option members", valid.error());
   if (!options.members)
     options.members.emplace().voters = first_replicas(options.replicas);
   return options;
