@@ -269,16 +269,6 @@ struct log_progress {
   TROUPE_FIELDS("log_progress", commit, stored, write_age);
 };
 
-/// The answers to `read_requests`, for a receiver that waits for the read index itself.
-struct read_indexes {
-  log_index index; ///< for those that are ready
-  std::vector<raft::read_ready> ready;
-  std::vector<raft::rejected_read> rejected;
-  wall_time log_time = {};       ///< what an entry would get now
-  wall_time last_timestamp = {}; ///< of the last entry
-  TROUPE_FIELDS("read_indexes", index, ready, rejected);
-};
-
 /// Asks whether the log can grow, and says which room it must leave until the next request.
 struct log_room_request {
   bool keeps_snapshot_room = false; ///< see `disk_log::keep_snapshot_room`

@@ -2,6 +2,7 @@
 #include "actors/interfaces.hpp"
 #include "actors/raft_helpers/commit_queue.hpp"
 #include "actors/raft_helpers/transfer_reporter.hpp"
+#include "actors/router_policy.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/deadline_timers.hpp"
 #include "actors/runtime/flap_damper.hpp"
@@ -25,11 +26,7 @@ struct raft_setup {
   raft::stored_state recovered;
   /// Optional hook, called after each step and before its effects are applied.
   step_observer after_step = nullptr;
-  /// If set, outcomes are batched, because each message to the router costs a wakeup, and proposals do not
-  /// wait for the router's or the network's mailbox.
-  bool router_on_other_thread = false;
-  /// If not, `committed::should_reply` is never set, so a backlog of entries need not stay in memory.
-  bool replies_as_leader = true;
+  std::shared_ptr<const router_policy> policy = std::make_shared<leader_policy>();
   std::size_t commit_window_bytes = commit_queue::default_window_bytes;
   trace::replica_namer name_of = nullptr; ///< for the log; null calls replicas by their ids
 };
@@ -72,11 +69,8 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   void announce_role(const raft::effects& output);
   void batch_proposals(raft::propose& proposal);
   void flush_outcomes();
-  void answer_reads(raft::effects& output);
   void report_progress(const progress_request& request);
   void store(raft::storage_write update);
-  void deliver_commits();
-  bool has_queued_requests() const;
   void report_leader_contact();
   void publish_timeout_extension();
   void log_latency();
@@ -97,8 +91,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   std::deque<std::pair<std::uint64_t, instant>> pending_writes_; ///< number and time of issue, oldest first
   duration timeout_extension_{0};                                ///< as last sent to the router
   std::optional<std::chrono::microseconds> log_origin_; ///< see set_log_clock; empty: log time stands still
-  bool router_on_other_thread_;
-  bool replies_as_leader_;
+  std::shared_ptr<const router_policy> policy_;
   log_index written_commit_; ///< the highest commit index that the log store has been given
   log_synced position_;      ///< as last reported
   instant position_due_at_;  ///< the earliest time for the next report

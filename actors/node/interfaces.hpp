@@ -18,7 +18,7 @@ TROUPE_MESSAGE_TYPES(troupe_node_actors, 3760, actors::peer_connected, actors::p
                      actors::settle_time, actors::begin_shutdown, actors::health_tick, state_hash,
                      actors::propose_upgrade, actors::snapshot_wanted, actors::replies_changed,
                      actors::programs_changed, actors::peer_replies, actors::directory_refused,
-                     actors::peer_started)
+                     actors::peer_started, actors::read_indexes)
 
 namespace troupe::actors {
 
@@ -41,8 +41,10 @@ using node_network_actor =
 
 /// Gets this node's requests into the log or to their read index, and as the leader those of all nodes.
 using node_router_actor =
-    composed<router_interface, read_index_listener,
+    composed<router_interface,
              actor_interface<
+                 // From the raft actor, in answer to `read_requests`.
+                 read_indexes,
                  // From the owner. The applier answers each caller, unless the router gives the request up.
                  submitted,
                  // From the network actor. Any response is a `to_node`.

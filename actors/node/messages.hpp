@@ -80,6 +80,16 @@ struct node_conditions {
   TROUPE_FIELDS("node_conditions", is_time_settled, can_commit, is_disk_full);
 };
 
+/// The answers to `read_requests`. Each node waits for the index itself.
+struct read_indexes {
+  log_index index; ///< for those that are ready
+  std::vector<raft::read_ready> ready;
+  std::vector<raft::rejected_read> rejected;
+  wall_time log_time = {};       ///< what an entry would get now
+  wall_time last_timestamp = {}; ///< of the last entry
+  TROUPE_FIELDS("read_indexes", index, ready, rejected);
+};
+
 struct propose_upgrade {
   upgrade_entry entry;
   TROUPE_FIELDS("propose_upgrade", entry);

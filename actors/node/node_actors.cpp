@@ -1,5 +1,6 @@
 #include "actors/node/node_actors.hpp"
 
+#include "actors/node/node_policy.hpp"
 #include "actors/node/router.hpp"
 #include "actors/trace/traced_request.hpp"
 
@@ -9,7 +10,7 @@ namespace troupe::actors {
 
 namespace {
 
-raft_setup make_raft_setup(node_actors_setup& setup) {
+raft_setup make_raft_setup(node_actors_setup& setup, const node_handles& handles) {
   if (const auto valid = raft::validate_options(setup.raft); !valid)
     throw std::invalid_argument(valid.error());
   setup.host.pack_entry = trace::pack_request;
@@ -19,7 +20,7 @@ raft_setup make_raft_setup(node_actors_setup& setup) {
           .options = setup.raft,
           .recovered = {},
           .after_step = setup.after_step,
-          .replies_as_leader = false,
+          .policy = std::make_shared<node_policy>(handles),
           .name_of = [&peers = setup.peers](replica_id id) {
             return peers.table().name_of(id, peers.members());
           }};
@@ -28,7 +29,7 @@ raft_setup make_raft_setup(node_actors_setup& setup) {
 } // namespace
 
 node_actors::node_actors(node_actors_setup& setup, std::shared_ptr<node_handles> handles)
-    : actor_group(setup.raft_thread, handles, make_raft_setup(setup), setup.disk,
+    : actor_group(setup.raft_thread, handles, make_raft_setup(setup, *handles), setup.disk,
                   stop_all_on_fatal(setup.host, handles), nullptr,
                   [&](raft::stored_state& log) {
                     handles->notes =
@@ -54,7 +55,6 @@ node_actors::node_actors(node_actors_setup& setup, std::shared_ptr<node_handles>
                                            std::ref(setup.application), setup.max_call_time, setup.host);
   handles_->peer_network = handles_->network;
   handles_->raft_listener = handles_->router;
-  handles_->index_listener = handles_->router;
   handles_->observer = handles_->supervisor;
   handles_->witness = handles_->network;
   handles_->checker = handles_->applier;

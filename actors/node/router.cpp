@@ -58,13 +58,6 @@ node_router::behavior_type node_router::make_behavior() {
         proposals_.push_back({no_replica, {}});
         send(actors_->raft, raft::propose{{encode_upgrade_entry(proposed.entry)}});
       },
-      // A node has no lease, parks nothing, redirects nobody, and gets its read indexes in `read_indexes`.
-      [](lease_expired) {},
-      [](backpressure_released) {},
-      [](leader_contact) {},
-      [](timeouts_extended) {},
-      [](const reads_ready&) {},
-      [](const reads_rejected&) {},
   };
   return instrument(handlers, [this] { after_message(); });
 }

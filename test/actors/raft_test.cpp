@@ -199,7 +199,7 @@ TEST_CASE("raft: a later proposal gets its own append") {
 
 TEST_CASE("raft: a router on another thread is not woken for accepted proposals") {
   auto setup = make_raft_setup();
-  setup.router_on_other_thread = true;
+  setup.policy = std::make_shared<actors::threaded_leader_policy>();
   raft_fixture fixture(std::move(setup));
   fixture.become_leader();
   fixture.tell(fixture.handles().raft, fixture.proposal("1"), fixture.proposal("2"));
