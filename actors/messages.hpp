@@ -266,6 +266,7 @@ struct log_progress {
   duration write_age{0};               ///< of the oldest write that is not durable yet; 0 if there is none
   std::vector<replica_id> voters = {}; ///< in the latest configuration, which the router may not have yet
   log_index last = {};
+  histogram sync_latency = {}; ///< since the start
   TROUPE_FIELDS("log_progress", commit, stored, write_age);
 };
 
@@ -278,7 +279,8 @@ struct log_room_request {
 
 struct log_room {
   room_level level = room_level::ample;
-  log_index snapshot = {}; ///< of the last one that has durably replaced the log since the start
+  log_index snapshot = {};      ///< of the last one that has durably replaced the log since the start
+  std::uint64_t used_bytes = 0; ///< see `disk_log::used_bytes`
   TROUPE_FIELDS("log_room", level);
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "protocol/types.hpp"
+#include "troupe/protocol/types.hpp"
 
 #include <algorithm>
 #include <array>

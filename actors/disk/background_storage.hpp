@@ -41,6 +41,7 @@ class background_storage : public actors::storage {
   actors::storage_space space() override { return log_.space(); }
   bool is_stalled() override { return log_.is_stalled(); }
   actors::room_level room() override { return log_.room(); }
+  std::uint64_t used_bytes() override { return log_.used_bytes(); }
   void keep_snapshot_room(bool is_kept) override { log_.keep_snapshot_room(is_kept); }
   void keep_catch_up_room(bool is_kept) override { log_.keep_catch_up_room(is_kept); }
 

@@ -112,8 +112,13 @@ void disk_log::open(recovery_result recovery) {
   recovered_state_ = std::move(recovery.state);
 }
 
-/// On a full disk, the log continues in the recovered segment instead.
+/// On a full disk, the log continues in the recovered segment instead. So it does after many starts without a
+/// snapshot, or each further start would have one more file to read.
 void disk_log::leave_recovered_segment() {
+  constexpr std::ptrdiff_t max_short_segments = 16;
+  const auto is_short = [this](const segment& each) { return each.file_bytes < options_.segment_bytes / 2; };
+  if (std::ranges::count_if(segments_, is_short) >= max_short_segments)
+    return void(try_if_room([this] { clear_torn_tail(); }));
   const auto number = segments_.back().number;
   const auto used_bytes = offset_;
   try {

@@ -103,6 +103,11 @@ class disk_log {
 
   /// The space that is left for the log. The functions of this group may be called on any thread.
   actors::storage_space space() const;
+  /// The size of the snapshot and of the segments, without their unused and their compacted parts.
+  std::uint64_t used_bytes() const {
+    const auto report = last_report();
+    return report.file_bytes - report.log_bytes;
+  }
   /// Whether the last batch has not fitted on the disk.
   bool is_stalled() const { return last_report().is_stalled; }
   /// It asks the file system only if the active segment is used up, so a volume that hangs does not block it.

@@ -69,6 +69,8 @@ class storage {
   virtual bool is_stalled() { return false; }
   /// See `disk_log::room`.
   virtual room_level room() { return room_level::ample; }
+  /// See `disk_log::used_bytes`.
+  virtual std::uint64_t used_bytes() { return 0; }
   /// See `disk_log::keep_snapshot_room`.
   virtual void keep_snapshot_room(bool /*is_kept*/) {}
   /// See `disk_log::keep_catch_up_room`.

@@ -48,7 +48,7 @@ applier::behavior_type applier::make_behavior() {
       },
       [this](peer_replies& received) { quorum_.on_vote(received.from, std::move(received.message)); },
       [this](const snapshot_written& response) { on_snapshot_written(response); },
-      [this](progress_tick tick) { on_progress_tick(tick.room); },
+      [this](progress_tick tick) { on_progress_tick(tick); },
       [this](snapshot_wanted request) { wanted_snapshot_ = request.index; },
       [this](const applier_tick& tick) { timers_.on_fired(tick.deadline); },
       [this](const install_snapshot& message) { begin_load(message); },
@@ -85,13 +85,16 @@ void applier::end_turn() {
     send(actors_->router, std::move(report));
   publish_members();
   publish_replies(false);
-  const auto next = scheduler_.pick(ready_work(now()));
+  const auto at = now();
+  const auto next = scheduler_.pick(ready_work(at));
   is_turn_pending_ = next.has_value();
   if (next)
     return send(actors_->applier, next_turn{*next});
   if (actors_->is_stopping)
     return;
   auto deadline = backup_ ? now() + backup_poll_interval : never;
+  if (!entries_.empty() && at < rests_until_)
+    deadline = std::min(deadline, rests_until_);
   if (has_unnoted_writes() && !replay_.vote(state_->replies().hashes()).report.abstains)
     deadline = std::min(deadline, notes_due_at_);
   for (const auto* const queue : {&reads_, &stale_reads_})
@@ -108,7 +111,7 @@ work_scheduler::kind_set applier::ready_work(instant at) {
     return ready;
   const auto set = [&](work_kind kind, bool is_ready) { ready[static_cast<std::size_t>(kind)] = is_ready; };
   set(work_kind::read, due_reads(at) != nullptr);
-  set(work_kind::entry, !entries_.empty() && !progress_.loading() &&
+  set(work_kind::entry, !entries_.empty() && at >= rests_until_ && !progress_.loading() &&
                             !(progress_.is_part_overdue() && may_write_snapshot()) && !pauses_entries(at));
   set(work_kind::load, progress_.loading() != nullptr || is_checking_offer());
   set(work_kind::snapshot, progress_.can_write_part() && may_write_snapshot());
@@ -120,12 +123,13 @@ work_scheduler::kind_set applier::ready_work(instant at) {
 
 /// Returns the time at which the step has ended.
 instant applier::take_step(work_kind kind, instant began_at) {
+  bool has_applied = false;
   switch (kind) {
   case work_kind::read:
     run_next_read(began_at);
     break;
   case work_kind::entry:
-    apply_next_entry();
+    has_applied = apply_next_entry();
     break;
   case work_kind::load:
     progress_.loading() ? load_part() : check_offered_part();
@@ -148,13 +152,24 @@ instant applier::take_step(work_kind kind, instant began_at) {
   if (kind == work_kind::entry) {
     progress_.add_replay_time(ended_at - began_at);
     reporter_.on_entry(ended_at - std::exchange(first_entry_since_, ended_at));
+    if (leaves_share_)
+      rest_after(ended_at - began_at, ended_at);
   }
+  if (has_applied)
+    actors_->meters->update([&](node_metrics& metrics) { metrics.apply_time.add(ended_at - began_at); });
   publish_progress();
   return ended_at;
 }
 
-void applier::on_progress_tick(room_level room) {
-  room_ = room;
+/// The rests add up to an eighth of the time. A timer is not exact enough for short ones.
+void applier::rest_after(duration busy_time, instant at) {
+  if (owed_rest_ += busy_time / 7; owed_rest_ >= max_turn_time)
+    rests_until_ = at + std::exchange(owed_rest_, {});
+}
+
+void applier::on_progress_tick(progress_tick tick) {
+  room_ = tick.room;
+  leaves_share_ = tick.leaves_share;
   stop_if_doubt_remains();
   publish_replies(true);
   ++ticks_;
@@ -162,7 +177,8 @@ void applier::on_progress_tick(room_level room) {
   asked_.reset(); // the question or its answers may have been lost
   if (offered_ && offered_->offer.staged.last_index <= progress_.applied())
     offered_.reset();
-  if (room == room_level::stalled && has_snapshot_failed_) // no further entry would make the next attempt due
+  if (room_ == room_level::stalled &&
+      has_snapshot_failed_) // no further entry would make the next attempt due
     snapshot_retry_at_ = std::min(snapshot_retry_at_, now() + snapshot_retry_interval);
   publish_progress();
   if (auto report = reporter_.end_period(); !report.list.empty() || !report.skipped.empty())
@@ -193,15 +209,16 @@ void applier::on_entries(apply_entries& batch) {
     entries_.back().returns_credit = true;
 }
 
-void applier::apply_next_entry() {
+bool applier::apply_next_entry() {
   const auto [entry, returns_credit] = std::move(entries_.front());
   entries_.pop_front();
   require(entry->index > progress_.applied(), "entry {} is committed after entry {}", entry->index.value,
           progress_.applied().value);
   has_new_members_ |= entry->term != progress_.applied_term();
   progress_.record_applied(*entry);
+  bool has_applied = false;
   if (const auto write = decode_node_request(*entry); write && write->sequence)
-    apply_write(*entry, *write);
+    has_applied = apply_write(*entry, *write);
   else
     apply_control_entry(*entry);
   replay_.on_entry(entry->index, state_->replies().hashes());
@@ -209,9 +226,10 @@ void applier::apply_next_entry() {
     quorum_.confirm(replay_.matched());
   if (returns_credit)
     send(actors_->raft, commit_credit{});
+  return has_applied;
 }
 
-void applier::apply_write(const raft::entry& entry, const node_request& write) {
+bool applier::apply_write(const raft::entry& entry, const node_request& write) {
   using enum node_sessions::verdict;
   const auto& sequence = *write.sequence;
   const bool is_own = sequence.session == settings_.session;
@@ -221,7 +239,7 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
   else if (verdict == closed && is_own)
     report_session(false);
   if (verdict != execute)
-    return;
+    return false;
   const auto last_write = state_->replies().hashes().last_write;
   if (last_write == entry.index && !write.admin.value)
     quorum_.on_write(applied_checkpoint());
@@ -240,7 +258,7 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
     begin_hash(write.id);
   }
   if (!is_own)
-    return;
+    return !write.admin.value;
   if (const auto own = std::ranges::lower_bound(awaited_, sequence.number, {}, &awaited_write::number);
       own != awaited_.end() && own->number == sequence.number)
     own->index = entry.index;
@@ -248,6 +266,7 @@ void applier::apply_write(const raft::entry& entry, const node_request& write) {
     release_write(executed);
   else
     held_writes_.push_back(executed);
+  return !write.admin.value;
 }
 
 void applier::apply_control_entry(const raft::entry& entry) {
@@ -321,8 +340,8 @@ applier::read_queue* applier::due_reads(instant at) {
     if (queue->reads.empty() || !is_due(queue->reads.front(), at))
       continue;
     const auto& request = queue->reads.front().request;
-    const bool must_wait = request.task ? !quorum_.is_all_confirmed() || !held_reads_.empty()
-                                        : held_read_bytes_ >= read_tracker::window_bytes;
+    const bool must_wait = request.as<task_call>() ? !quorum_.is_all_confirmed() || !held_reads_.empty()
+                                                   : held_read_bytes_ >= read_tracker::window_bytes;
     if (queue == &reads_ && must_wait && at < request.deadline)
       continue;
     if (!due || request.deadline < due->reads.front().request.deadline)
@@ -339,11 +358,11 @@ void applier::run_next_read(instant at) {
   reply result{outcome::no_effect, {}};
   if (at >= request.deadline) {
     result.value = late_read_reason;
-  } else if (request.task) {
+  } else if (request.as<task_call>()) {
     run_task(request);
     return count_finished(queue, request);
   } else {
-    auto read = try_call(read_has_thrown, [&] { result.value = state_->read(request.command, {}); });
+    auto read = try_call(read_has_thrown, [&] { result.value = state_->read(*request.command(), {}); });
     if (result.value.size() > max_node_payload_bytes)
       read = std::unexpected(reply_too_large);
     after_call(state_call::read);
@@ -360,7 +379,7 @@ void applier::run_next_read(instant at) {
 }
 
 void applier::count_finished(read_queue& queue, const submission& request) {
-  queue.finished_bytes += request.command.total_bytes();
+  queue.finished_bytes += request.command_bytes();
   if (++queue.finished >= read_tracker::window_requests / 4 ||
       queue.finished_bytes >= read_tracker::window_bytes / 4) {
     send(actors_->router, reads_finished{&queue == &stale_reads_, std::exchange(queue.finished, 0)});
@@ -369,11 +388,11 @@ void applier::count_finished(read_queue& queue, const submission& request) {
 }
 
 void applier::run_task(const submission& request) {
-  if (request.wanted != freshness::stale)
+  if (!request.is_stale())
     store_notes();
   if (!request.caller->claim())
     return;
-  auto& task = *request.task;
+  auto& task = *request.as<task_call>()->task;
   std::expected<void, std::string> done;
   if (task.backup && backup_ && !backup_->has_failed()) {
     done = std::unexpected(backup_is_running);

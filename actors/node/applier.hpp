@@ -78,14 +78,16 @@ class applier : public actor_base<applier_actor, node_handles> {
   work_scheduler::kind_set ready_work(instant at);
   instant take_step(work_kind kind, instant began_at);
   void end_turn();
-  void on_progress_tick(room_level room);
+  void on_progress_tick(progress_tick tick);
+  void rest_after(duration busy_time, instant at);
   void publish_progress();
   void after_call(state_call kind) const;
 
   // ---- entries
   void on_entries(apply_entries& batch);
-  void apply_next_entry();
-  void apply_write(const raft::entry& entry, const node_request& write);
+  /// These two return whether the state machine was called.
+  bool apply_next_entry();
+  bool apply_write(const raft::entry& entry, const node_request& write);
   void apply_control_entry(const raft::entry& entry);
   void answer_executed_writes(std::uint64_t last_number = UINT64_MAX, bool is_disputed = false);
   void report_session(bool is_answer);
@@ -139,6 +141,9 @@ class applier : public actor_base<applier_actor, node_handles> {
   work_scheduler scheduler_;
   bool is_turn_pending_ = false; ///< a `next_turn` is on its way
   deadline_timers timers_;
+  bool leaves_share_ = false; ///< of its time, to a member that lags
+  duration owed_rest_{0};
+  instant rests_until_; ///< it applies no entry before then
 
   std::deque<queued_entry> entries_;
   instant first_entry_since_;         ///< when the first of those became the first

@@ -43,6 +43,7 @@ using status_listener = caf::typed_actor<caf_message<node_status>>;
 namespace node_call {
 
 struct status {};
+struct metrics {};
 /// The listener is sent the status now and after each change, like `node_options::on_status`. The handle
 /// keeps it alive until the node stops, or one of the two actors exits.
 struct watch_status {
@@ -74,13 +75,12 @@ using node_handle = caf::typed_actor<caf_request<command, reply>>;
 
 /// An actor that offers the whole node, within its process. It converts to a `node_handle`. It also
 /// takes a command together with a `freshness`, as `node::submit` does.
-using node_admin_handle =
-    node_handle::extend<caf_request_with_freshness, caf_request<node_call::status, node_status>,
-                        caf_message<node_call::watch_status>, caf_request<node_call::with_state, reply>,
-                        caf_request<node_call::transfer_leadership, reply>,
-                        caf_request<node_call::backup, reply>, caf_request<node_call::snapshot, reply>,
-                        caf_request<node_call::remove_member, reply>,
-                        caf_request<node_call::compare_states, state_comparison>>;
+using node_admin_handle = node_handle::extend<
+    caf_request_with_freshness, caf_request<node_call::status, node_status>,
+    caf_message<node_call::watch_status>, caf_request<node_call::with_state, reply>,
+    caf_request<node_call::transfer_leadership, reply>, caf_request<node_call::backup, reply>,
+    caf_request<node_call::snapshot, reply>, caf_request<node_call::remove_member, reply>,
+    caf_request<node_call::compare_states, state_comparison>, caf_request<node_call::metrics, node_metrics>>;
 
 /// Carries a handle through the test kit's headers, which do not include CAF.
 struct node_access {
@@ -157,6 +157,8 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::snapshot)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::remove_member)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::compare_states)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::freshness)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_call::metrics)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::node_metrics)
 
 #if __has_include(<caf/anon_mail.hpp>)
 // The first two ids travel between processes, so they must not change.
@@ -174,5 +176,7 @@ CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::snapshot))
 CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::remove_member))
 CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::compare_states))
 CAF_ADD_TYPE_ID(troupe_node, (troupe::freshness))
+CAF_ADD_TYPE_ID(troupe_node, (troupe::node_call::metrics))
+CAF_ADD_TYPE_ID(troupe_node, (troupe::node_metrics))
 CAF_END_TYPE_ID_BLOCK(troupe_node)
 #endif

@@ -5,6 +5,7 @@
 #include "actors/interfaces.hpp"
 #include "actors/node/applier/replay_check.hpp"
 #include "actors/node/messages.hpp"
+#include "actors/node/node_meters.hpp"
 
 // These ids must end before those of the server, which begin at 3800.
 TROUPE_MESSAGE_TYPES(troupe_node_actors, 3760, actors::peer_connected, actors::peer_events, actors::from_node,
@@ -145,6 +146,7 @@ struct node_handles : consensus_handles {
   applier_actor applier;
   supervisor_actor supervisor;
   mutable applier_gauge gauge;
+  std::shared_ptr<node_meters> meters;
   /// What to store at a stop. The applier writes it, and the owner reads it once that no longer runs.
   mutable reply_notes notes;
 };

@@ -7,6 +7,7 @@
 #include "actors/node/applier/reply_ledger.hpp"
 #include "actors/node/network/connection_table.hpp"
 #include "actors/node/submission.hpp"
+#include "actors/trace/content.hpp"
 #include "protocol/raft/step.hpp"
 
 namespace troupe::actors {
@@ -16,6 +17,7 @@ namespace troupe::actors {
 /// A connection to a peer works, for the first time or again. Earlier messages to it may be lost.
 struct peer_connected {
   replica_id peer;
+  std::uint64_t connection = 0; ///< see `peer_connections::connection_to`
   TROUPE_FIELDS("peer_connected", peer);
 };
 
@@ -39,6 +41,8 @@ struct from_node {
 struct to_node {
   replica_id to;
   std::vector<node_message> messages;
+  /// From the last `peer_connected` that the router has handled. It sends its writes again after a later one.
+  std::uint64_t connection = 0;
   TROUPE_FIELDS("to_node", to, messages);
 };
 
@@ -207,6 +211,7 @@ struct applier_tick {
 /// Show that the state machine is alive, and compact the log if it lacks room.
 struct progress_tick {
   room_level room = room_level::ample;
+  bool leaves_share = false; ///< until the next tick; see `laggard_watch`
   TROUPE_FIELDS("progress_tick");
 };
 
@@ -316,4 +321,25 @@ struct health_tick {
   TROUPE_FIELDS("health_tick");
 };
 
+/// What a trace has of a `submission`, whatever its kind.
+struct traced_submission {
+  request_id id;
+  troupe::command command;
+  bool is_read = false;
+  std::optional<admin_operation> admin;
+  TROUPE_FIELDS("submission", id, command, is_read, admin);
+};
+
 } // namespace troupe::actors
+
+template <>
+struct troupe::encoding::serializer<troupe::actors::submission> {
+  static void write(trace::packer& out, const actors::submission& request) {
+    const auto* const admin = request.as<admin_operation>();
+    serializer<actors::traced_submission>::write(
+        out, {request.id, request.command() ? *request.command() : command(), request.is_read(),
+              admin ? std::optional(*admin) : std::nullopt});
+  }
+};
+template <>
+struct troupe::trace::printer<troupe::actors::submission> : printer<actors::traced_submission> {};

@@ -86,9 +86,12 @@ void node_network::send_messages(to_node& batch) {
   std::erase_if(congested_, [this](replica_id peer) {
     const bool has_room = peers_.has_room(peer);
     if (has_room)
-      announce({peer});
+      announce({peer, peers_.connection_to(peer)});
     return has_room;
   });
+  if (batch.connection < peers_.connection_to(batch.to)) // the router is about to send those again
+    std::erase_if(batch.messages,
+                  [](const auto& message) { return std::holds_alternative<node_request>(message); });
   for (auto& message : batch.messages)
     if (!peers_.send(batch.to, frames::for_node{std::move(message)}) && peers_.is_open(batch.to))
       congested_.insert(batch.to);

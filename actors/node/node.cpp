@@ -87,6 +87,13 @@ bool node::wait_until_ready(std::chrono::milliseconds timeout) const {
 
 node_status node::status() const { return process_->status(); }
 
+node_metrics node::metrics() const { return process_->metrics(); }
+
+stream_result node::run_stream(std::move_only_function<std::optional<command>()> next,
+                               const std::function<void(reply)>& on_reply) {
+  return process_->run_stream(next, on_reply);
+}
+
 std::function<void(command, std::move_only_function<void(reply)>)> node::submitter() const {
   return [target = process_](command cmd, std::move_only_function<void(reply)> on_reply) {
     target->submit(std::move(cmd), freshness::linearizable, std::move(on_reply));

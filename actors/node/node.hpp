@@ -9,6 +9,8 @@
 //                      .data = "data/a"});
 //   const troupe::reply result = node.submit({"DEPOSIT", "ann", "10"}).get();
 
+#include "troupe/actors/node/log_function.hpp"
+#include "troupe/actors/node/metrics.hpp"
 #include "troupe/actors/node/types.hpp"
 #include "troupe/actors/state/key_value_store.hpp"
 #include "troupe/protocol/small_state_machine.hpp"
@@ -19,9 +21,11 @@
 #include <future>
 #include <map>
 #include <memory>
+#include <optional>
 #include <ranges>
 #include <stdexcept>
 #include <string>
+#include <utility>
 
 namespace troupe {
 
@@ -90,7 +94,8 @@ struct node_options {
   /// interfaces if that address has a host name. `[::]:PORT` serves both IPv4 and IPv6.
   std::string listen{};
 
-  /// After this long at the latest, a request is answered with `unknown` or `no_effect`.
+  /// After this long, a request is answered with `unknown` or `no_effect`. A short one also limits the writes
+  /// in flight, and a long one lets more of them wait.
   std::chrono::milliseconds timeout{10'000};
   /// Further requests are refused while the unanswered ones take this much memory. While the replies that
   /// wait for their callbacks take more, no further request is begun.
@@ -108,10 +113,10 @@ struct node_options {
   std::filesystem::path trace{};
   /// Keeps the latest records of the trace in this much memory, for `save_trace`: 0, or 64 KiB to 256 MiB.
   std::size_t trace_buffer_bytes = 0;
-  /// Receives each line of the node's log, without a newline. Serious ones begin with `warning:` or
-  /// `error:`. It has a thread of its own, so it can run at the same time as another callback. While it
-  /// blocks, the node goes on, and drops lines beyond 10,000.
-  std::function<void(std::string_view)> on_log{};
+  /// Receives each line of the node's log, without a newline. It takes a `std::string_view`, or a
+  /// `log_level` and that. It has a thread of its own, so it can run at the same time as another callback.
+  /// While it blocks, the node goes on, and drops lines beyond 10,000.
+  log_function on_log{};
   /// Receives the status at the start and after each change, in order, except when only indexes have changed.
   /// Changes that happen while it waits or runs are merged into one call. The last call has the phase
   /// `stopped`, also if the node is destroyed. The first can come before the constructor has returned.
@@ -192,6 +197,27 @@ class node {
   /// The same, with a future that never holds an exception. A callback may wait for it.
   std::future<reply> submit(command cmd, freshness wanted = freshness::linearizable);
 
+  /// Executes a range of writes in order, at the cluster's pace, and blocks until all are answered. Use it
+  /// for a bulk load. It takes the next command only when there is room, so the range may be lazy, and of any
+  /// length. After a write that is not `ok`, it takes no further one. No write is executed unless all earlier
+  /// ones are.
+  ///
+  /// An exception from the range or from `on_reply` is passed on, and the writes that are pending go on.
+  /// @param on_reply  gets the reply to each command that was taken, in order, on the caller's thread
+  template <std::ranges::input_range Commands>
+  stream_result submit_stream(Commands&& commands, const std::function<void(reply)>& on_reply = {}) {
+    return run_stream(
+        [&commands, next = std::ranges::begin(commands),
+         is_first = true]() mutable -> std::optional<command> {
+          if (!std::exchange(is_first, false))
+            ++next;
+          if (next == std::ranges::end(commands))
+            return std::nullopt;
+          return command(*next);
+        },
+        on_reply);
+  }
+
   /// Removes a member, which may be the leader or this node. That member stops by itself. Does not block.
   ///
   /// The outcome is `ok` once the quorum no longer needs the member. It is `no_effect` if there is no such
@@ -241,6 +267,8 @@ class node {
   bool wait_until_ready(std::chrono::milliseconds timeout = std::chrono::seconds(30)) const;
   /// Returns the phase, the leader, the indexes, the members and any problem. Does not block.
   node_status status() const;
+  /// Returns the status together with counters and histograms, for `to_prometheus`. Does not block.
+  node_metrics metrics() const;
 
   /// Returns a function that submits like `submit`, and that may outlive the node. It then refuses all
   /// commands, on the caller's thread, and ends a chain of callbacks as the destructor does.
@@ -249,6 +277,10 @@ class node {
  private:
   friend struct node_internals;
   class process;
+
+  stream_result run_stream(std::move_only_function<std::optional<command>()> next,
+                           const std::function<void(reply)>& on_reply);
+
   std::shared_ptr<process> process_;
 };
 

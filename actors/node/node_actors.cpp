@@ -38,21 +38,22 @@ node_actors::node_actors(node_actors_setup& setup, std::shared_ptr<node_handles>
                   }),
       handles_(std::move(handles)) {
   const auto session = setup.node.session;
+  handles_->meters = std::move(setup.meters);
   handles_->network =
       spawn<node_network>(setup.raft_thread, actor_kind::network, handles_, std::ref(setup.peers),
                           std::ref(setup.witness), setup.on_sending, setup.host);
-  handles_->router =
-      spawn<node_router>(setup.raft_thread, actor_kind::router, handles_,
-                         node_router::settings{session, startup(), setup.has_room_for_replies}, setup.host);
+  handles_->router = spawn<node_router>(
+      setup.raft_thread, actor_kind::router, handles_,
+      node_router::settings{session, setup.timeout, startup(), setup.has_room_for_replies}, setup.host);
   handles_->applier =
       spawn<applier>(setup.applier_thread, actor_kind::applier, handles_, std::move(setup.state),
                      applier::settings{session, setup.node.identity.application, setup.snapshots,
                                        std::move(setup.replay), &setup.notes_file, setup.after_call},
                      setup.host);
   setup.node.stored_snapshot = startup().snapshot_index;
-  handles_->supervisor = spawn<supervisor>(setup.raft_thread, actor_kind::supervisor, handles_,
-                                           std::move(setup.node), std::ref(setup.directory),
-                                           std::ref(setup.application), setup.max_call_time, setup.host);
+  handles_->supervisor = spawn<supervisor>(
+      setup.raft_thread, actor_kind::supervisor, handles_, std::move(setup.node), std::ref(setup.directory),
+      std::ref(setup.application), setup.timeout, setup.max_call_time, setup.host);
   handles_->peer_network = handles_->network;
   handles_->raft_listener = handles_->router;
   handles_->observer = handles_->supervisor;

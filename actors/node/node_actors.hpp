@@ -22,7 +22,8 @@ struct node_actors_setup {
   actors::host host;
   raft::options raft;
   snapshot_options snapshots;
-  duration max_call_time;
+  duration timeout, max_call_time;
+  std::shared_ptr<node_meters> meters;
   // For simulators.
   step_observer after_step;
   std::function<void(state_call)> after_call;

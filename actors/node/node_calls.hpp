@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/node/types.hpp"
+#include "actors/node/metrics.hpp"
 
 #include <filesystem>
 #include <functional>
@@ -26,6 +26,7 @@ class node_calls {
   /// Calls `notify` whenever the status may have changed, until it returns false. It must not block either.
   virtual void watch_status(std::function<bool()> notify) = 0;
   virtual node_status status() = 0;
+  virtual node_metrics metrics() = 0;
 };
 
 } // namespace troupe::actors

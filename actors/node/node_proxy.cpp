@@ -71,6 +71,7 @@ class node_proxy : public node_proxy_actor::base {
             [this](actors::call_answered& answer) { calls_.finish(answer.number, std::move(answer.result)); },
             [this](command& cmd, freshness wanted) { return submit(cmd, wanted); },
             [this](node_call::status) { return node_->status(); },
+            [this](node_call::metrics) { return node_->metrics(); },
             [this](node_call::watch_status& call) { add_listener(std::move(call.listener)); },
             [this](node_call::with_state& call) {
               return begin([&](const auto& done) {

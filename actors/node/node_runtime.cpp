@@ -12,6 +12,10 @@ namespace {
 constexpr duration founding_request_interval = std::chrono::milliseconds(100);
 constexpr duration check_interval = std::chrono::seconds(1);
 
+bool bypasses_router(const submission& request) {
+  return request.as<transfer_call>() || request.as<snapshot_call>();
+}
+
 } // namespace
 
 raft::options node_raft_options(std::chrono::milliseconds election, std::chrono::milliseconds heartbeat) {
@@ -99,7 +103,7 @@ void node_runtime::accept(submission& request) {
     std::erase_if(calls_, [](const accepted_call& call) { return call.caller->is_claimed(); });
     prune_at_ = 2 * calls_.size() + 16;
   }
-  calls_.push_back({request.caller, request.is_read});
+  calls_.push_back({request.caller, request.is_read()});
 }
 
 /// An administrative operation is numbered like a write, but the supervisor answers its caller.
@@ -112,15 +116,14 @@ void node_runtime::submit(std::vector<submission> requests) {
   for (auto& request : requests) {
     if (request.ticket <= last_ticket_without_id_)
       request.id = make_request_id(self_, setup_.session, request.ticket);
-    if (auto* const removal = request.admin ? std::get_if<remove_member>(&*request.admin) : nullptr)
+    if (auto* const removal = request.removal())
       removal->last_id = peers_.members().last_id();
-    if (request.admin || request.transferee || request.is_snapshot) {
+    if (request.as<admin_operation>() || bypasses_router(request)) {
       calls.list.push_back(request);
       request.caller = nullptr;
     }
   }
-  std::erase_if(requests,
-                [](const submission& request) { return request.transferee || request.is_snapshot; });
+  std::erase_if(requests, bypasses_router);
   if (!calls.list.empty())
     tell(actors_->handles().supervisor, std::move(calls));
   if (!requests.empty())
@@ -130,8 +133,10 @@ void node_runtime::submit(std::vector<submission> requests) {
 void node_runtime::expire_early_requests(const std::string& disk_problem) {
   const auto& reason = disk_problem.empty() ? founding_status_.problem : disk_problem;
   for (; !early_requests_.empty() && early_requests_.front().deadline <= host_.now();
-       early_requests_.pop_front())
+       early_requests_.pop_front()) {
+    early_requests_.front().end_stream();
     early_requests_.front().caller->answer({outcome::no_effect, "timed out: " + reason});
+  }
 }
 
 // ---- from the connections
@@ -283,7 +288,9 @@ void node_runtime::start_actors(storage& log) {
       .host = setup_.host,
       .raft = setup_.raft,
       .snapshots = setup_.snapshots,
+      .timeout = setup_.timeout,
       .max_call_time = setup_.max_call_time,
+      .meters = setup_.meters,
       .after_step = setup_.after_step,
       .after_call = setup_.after_call,
       .on_sending = [this](replica_id to, const peer_message& message) { host_.on_sending(to, message); }});

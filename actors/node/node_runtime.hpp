@@ -45,6 +45,7 @@ struct node_runtime_setup {
   state_machine_factory make_state;
   troupe::actors::host host;
   raft::options raft;
+  std::shared_ptr<node_meters> meters; ///< the host counts the requests
   snapshot_options snapshots = {};
   duration timeout = std::chrono::seconds(10); ///< of each request
   duration max_call_time = std::chrono::seconds(10);

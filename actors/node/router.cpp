@@ -49,7 +49,7 @@ node_router::behavior_type node_router::make_behavior() {
       [this](const router_tick& tick) { timers_.on_fired(tick.deadline); },
       [this](const role_changed& change) { on_role_changed(change.soft_state); },
       [this](const current_session& report) { forwarder_.on_session(report, now()); },
-      [this](peer_connected connection) { on_connected(connection.peer); },
+      [this](peer_connected connection) { on_connected(connection); },
       [this](const admit_member& join) { // if the entry is lost, the joining node asks again
         proposals_.push_back({no_replica, {}});
         send(actors_->raft, raft::propose{{encode_admit_member(join)}});
@@ -94,10 +94,12 @@ void node_router::on_role_changed(const raft::soft_state& raft) {
 }
 
 /// The routers have no timer for retransmissions, because none could tell a slow link from a loss.
-void node_router::on_connected(replica_id peer) {
+void node_router::on_connected(peer_connected connection) {
+  const auto peer = connection.peer;
   forwarder_.on_loss(peer, now());
   reads_.on_loss(peer);
-  const auto& [rejected, executed] = responses_[peer];
+  auto& [rejected, executed, known_connection] = responses_[peer];
+  known_connection = connection.connection;
   send_to(peer, rejected);
   if (executed)
     send_to(peer, *executed);
@@ -107,7 +109,7 @@ void node_router::send_to(replica_id to, router_message message) {
   if (to == host_.self)
     return on_message(to, message);
   if (outbox_.empty() || outbox_.back().to != to)
-    outbox_.push_back({to, {}});
+    outbox_.push_back({to, {}, responses_[to].connection});
   std::visit([this](auto& content) { outbox_.back().messages.emplace_back(std::move(content)); }, message);
 }
 
@@ -135,9 +137,9 @@ void node_router::after_message() {
 // ---- this node's requests
 
 void node_router::on_submission(submission& request) {
-  if (!request.is_read)
+  if (!request.is_read())
     forwarder_.submit(std::move(request));
-  else if (request.wanted != freshness::stale)
+  else if (!request.is_stale())
     reads_.submit(std::move(request));
   else
     stale_reads_.submit_indexed({.request = std::move(request),

@@ -15,14 +15,15 @@ class node_router : public actor_base<node_router_actor, node_handles> {
  public:
   struct settings {
     session_id session; ///< of this start
+    duration timeout;   ///< of each request
     startup_work startup;
     std::function<bool()> has_room_for_replies; ///< while this is false, no further request is begun
   };
 
   node_router(caf::actor_config& config, handles_ptr<node_handles> handles, settings own, host services)
       : actor_base(config, actor_kind::router, std::move(handles), std::move(services)),
-        settings_(std::move(own)), forwarder_(host_.self, settings_.session), reads_(settings_.session),
-        stale_reads_(settings_.session) {}
+        settings_(std::move(own)), forwarder_(host_.self, settings_.session, settings_.timeout),
+        reads_(settings_.session), stale_reads_(settings_.session) {}
   const char* name() const override { return "router"; }
   behavior_type make_behavior() override;
 
@@ -42,11 +43,12 @@ class node_router : public actor_base<node_router_actor, node_handles> {
   struct peer_responses {
     responses_lost rejected;
     std::optional<writes_executed> executed;
+    std::uint64_t connection = 0; ///< the last one of which this actor has heard
   };
 
   void on_message(replica_id from, router_message& message);
   void on_role_changed(const raft::soft_state& raft);
-  void on_connected(replica_id peer);
+  void on_connected(peer_connected connection);
   void send_to(replica_id to, router_message message);
   void after_message();
 

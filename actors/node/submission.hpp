@@ -66,25 +66,57 @@ struct state_task {
 };
 using state_task_ptr = std::shared_ptr<state_task>;
 
-struct submission {
-  troupe::command command = {};
-  bool is_read = false;
-  freshness wanted = freshness::linearizable; ///< of a read
-  // At most one of these takes the place of the command.
-  std::optional<admin_operation> admin = {};
-  state_task_ptr task = {};                   ///< it counts as a read
-  std::optional<std::string> transferee = {}; ///< the argument of `transfer_leadership`
-  bool is_snapshot = false;
+/// What the writes of one `submit_stream` share. Only the thread of Raft uses it.
+struct write_stream {
+  bool has_failed = false; ///< one has had no effect, so no later one may have any
+};
 
-  caller_ptr caller = {};
-  instant submitted_at = {};    ///< on the node's clock. It must not be before that of an earlier submission
+struct write_call {
+  troupe::command command;
+  std::shared_ptr<write_stream> stream{}; ///< null for any other write
   bool follows_refusal = false; ///< the node has just refused another request, because too many were pending
+};
+struct read_call {
+  troupe::command command;
+  freshness wanted = freshness::linearizable;
+};
+struct task_call {
+  state_task_ptr task;
+  freshness wanted = freshness::linearizable;
+};
+struct transfer_call {
+  std::string to; ///< a member's name; empty for any fit one
+};
+struct snapshot_call {};
+
+struct submission {
+  std::variant<write_call, read_call, task_call, admin_operation, transfer_call, snapshot_call> call;
+  caller_ptr caller = {};
+  instant submitted_at = {}; ///< on the node's clock. It must not be before that of an earlier submission
   // The `node_runtime` fills these in.
   request_ticket ticket = 0;
   instant deadline = {};
   request_id id = {};
-  TROUPE_FIELDS("submission", id, command, is_read, admin);
+
+  /// Null if it is another kind of call.
+  template <class Call>
+  auto* as(this auto& self) {
+    return std::get_if<Call>(&self.call);
+  }
+  /// Null unless it is a write or a read.
+  const troupe::command* command() const;
+  std::size_t command_bytes() const { return command() ? command()->total_bytes() : 0; }
+  /// The call of `remove_member`, or null.
+  auto* removal(this auto& self) { return std::get_if<remove_member>(self.template as<admin_operation>()); }
+  /// Whether it waits for its turn as a read, which a task does too.
+  bool is_read() const { return as<read_call>() || as<task_call>(); }
+  bool is_stale() const;
+  /// Call this when it is refused.
+  void end_stream() const;
 };
+
+/// Estimates the memory of a pending request.
+std::size_t pending_bytes_of(const command* cmd);
 
 /// A request that the router has given up.
 struct failed_request {

@@ -14,10 +14,11 @@ constexpr duration max_compaction_wait = std::chrono::seconds(1);
 } // namespace
 
 supervisor::supervisor(caf::actor_config& config, handles_ptr<node_handles> handles, node_view node,
-                       founding& directory, node_observer& application, duration max_call_time, host services)
+                       founding& directory, node_observer& application, duration timeout,
+                       duration max_call_time, host services)
     : actor_base(config, actor_kind::supervisor, std::move(handles), std::move(services)),
-      node_(std::move(node)), directory_(directory), application_(application),
-      max_call_time_(max_call_time) {
+      node_(std::move(node)), directory_(directory), application_(application), max_call_time_(max_call_time),
+      laggards_(timeout) {
   log_.voters = node_.members.configuration().voters;
   node_.restore = directory.restore();
   clock_.choose_witnesses(node_, {});
@@ -29,6 +30,7 @@ supervisor::behavior_type supervisor::make_behavior() {
       [this](health_tick) { on_health_tick(); },
       [this](log_room report) {
         node_.room = report.level;
+        actors_->meters->update([&](node_metrics& metrics) { metrics.log_bytes = report.used_bytes; });
         node_.stored_snapshot = std::max(node_.stored_snapshot, report.snapshot);
         stalled_ticks_ = report.level == room_level::stalled ? stalled_ticks_ + 1 : 0;
       },
@@ -36,7 +38,7 @@ supervisor::behavior_type supervisor::make_behavior() {
       [this](const role_changed& change) { on_role_changed(change.soft_state); },
       [this](connections_changed& change) {
         node_.connections = std::move(change.table);
-        note_lost_peers();
+        upgrades_.note_lost_peers(admission_);
         publish_programs();
         publish_conditions();
         publish_status();
@@ -46,7 +48,7 @@ supervisor::behavior_type supervisor::make_behavior() {
       [this](const replies_changed& change) { on_replies(change); },
       [this](const join_request& join) { on_join_request(join); },
       [this](const peer_started& peer) {
-        starts_[peer.id] = peer;
+        upgrades_.on_started(peer);
         publish_programs();
       },
       [this](node_removed) { on_removed(); },
@@ -95,7 +97,8 @@ void supervisor::on_message(replica_id from, const supervisor_message& message) 
   const overloaded handlers{
       [&](const member_report& report) {
         node_.health.reports[from] = report;
-        lost_peers_.erase(from);
+        upgrades_.on_report(from);
+        laggards_.on_report(from, report.applied, applied(), now());
         health_.on_report(from, report, std::ranges::count(log_.voters, from) > 0, now());
         if (node_.replies.is_waiting)
           pass_to_applier(from, {{report.replies, report.witnesses.value}});
@@ -125,9 +128,12 @@ void supervisor::on_message(replica_id from, const supervisor_message& message) 
 void supervisor::on_role_changed(const raft::soft_state& raft) {
   if (std::exchange(node_.raft, raft).leader != raft.leader && raft.leader != no_replica && !node_.leads())
     host_.log(log_level::info, "the leader is " + node_.name_of(raft.leader));
+  if (raft.leader != no_replica)
+    if (const auto last = std::exchange(led_term_, raft.term); last != raft.term && last != term_number{})
+      actors_->meters->update([](node_metrics& metrics) { ++metrics.elections; });
   committed_at_ = now();
   is_time_wanted_ = false;
-  upgrades_ = {};
+  upgrades_.on_role_changed();
   clock_.on_leader(raft.leader, now());
   if (node_.leads() && !clock_.is_synchronized()) // the writes would wait for the next poll
     send_to(no_replica, clock_.request(now()));
@@ -170,10 +176,10 @@ void supervisor::on_health_tick() {
     ++stuck_ticks_;
   } else {
     stuck_ticks_ = 0;
-    send(actors_->applier, progress_tick{node_.room}); // so that an idle applier takes a step too
-    send(actors_->raft, raft::apply_progress{{actors_->gauge.applied.load(std::memory_order_relaxed)},
-                                             max_call_time_,
-                                             node_.members.configuration().voters});
+    // An idle applier then takes a step too.
+    send(actors_->applier, progress_tick{node_.room, laggards_.wants_share(now())});
+    send(actors_->raft,
+         raft::apply_progress{applied(), max_call_time_, node_.members.configuration().voters});
   }
   if (++ticks_ % (std::chrono::seconds(1) / health_monitor::interval) == 0)
     admission_.check();
@@ -198,9 +204,10 @@ void supervisor::on_log_progress(const log_progress& progress) {
   if (progress.commit != log_.commit || progress.commit == progress.last)
     committed_at_ = now();
   log_ = progress;
+  actors_->meters->update([&](node_metrics& metrics) { metrics.sync_time = progress.sync_latency; });
   auto [fitness, report, health] =
       health_.check({.log = progress,
-                     .applied = {actors_->gauge.applied.load(std::memory_order_relaxed)},
+                     .applied = applied(),
                      .call_time = stuck_ticks_ * health_monitor::interval,
                      .is_disk_full = stalled_ticks_ * health_monitor::interval >= max_compaction_wait,
                      .is_shutting_down = is_shutting_down_,
@@ -210,7 +217,7 @@ void supervisor::on_log_progress(const log_progress& progress) {
   if (fitness != fitness_)
     send(actors_->raft, raft::leader_fitness(fitness_ = std::move(fitness)));
   report.is_full = node_.room >= room_level::exhausted;
-  send_to(no_replica, with_upgrade_state(report));
+  send_to(no_replica, upgrades_.with_upgrade_state(report));
   node_.health = std::move(health);
   node_.health.snapshot = {actors_->gauge.snapshot.load(std::memory_order_relaxed)};
   if (const auto request = clock_.poll(progress.last_timestamp, now()))
@@ -282,46 +289,8 @@ void supervisor::pass_to_applier(replica_id from, computed_replies message) {
 }
 
 void supervisor::publish_programs() {
-  std::vector<peer_program> programs;
-  std::erase_if(starts_, [this](const auto& peer) { return node_.members.has_left(peer.first); });
-  for (const auto& [id, start] : starts_) {
-    const auto reaches = [id](const peer_state& peer) { return peer.reached && peer.reached->id == id; };
-    programs.push_back({id, start.session, start.program == node_.identity.program,
-                        std::ranges::any_of(node_.connections.peers, reaches)});
-  }
-  if (programs != programs_)
-    send(actors_->applier, programs_changed{programs_ = std::move(programs)});
-}
-
-bool supervisor::has_one_program() const {
-  return std::ranges::all_of(log_.voters, [this](replica_id voter) {
-    const auto found = std::ranges::find(programs_, voter, &peer_program::id);
-    const auto* const member = node_.members.find_any(voter); // it may have started without announcing that
-    return voter == node_.self ||
-           (found != programs_.end() && found->is_same && member && member->session == found->session);
-  });
-}
-
-member_report supervisor::with_upgrade_state(member_report report) const {
-  report.program_version = node_.identity.version;
-  report.cluster_version = node_.replies.version;
-  report.replies = node_.replies.vote.report;
-  report.witnesses = {node_.replies.vote.witnesses};
-  return report;
-}
-
-void supervisor::note_lost_peers() {
-  for (const auto& [id, report] : node_.health.reports)
-    if (const auto* const member = node_.members.find_any(id); member && !admission_.is_responsive(*member))
-      lost_peers_.insert(id);
-}
-
-member_reports supervisor::recent_reports() const {
-  member_reports reports{{node_.self, with_upgrade_state({node_.health.applied, log_.stored})}};
-  for (const auto& [id, report] : node_.health.reports)
-    if (!lost_peers_.contains(id))
-      reports.emplace(id, report);
-  return reports;
+  if (auto programs = upgrades_.take_changed_programs())
+    send(actors_->applier, programs_changed{std::move(*programs)});
 }
 
 /// While nothing can commit, as with full disks, no record can either. The writes have then ended, so the
@@ -330,13 +299,13 @@ bool supervisor::is_replay_compared() const {
   const auto& own = node_.replies.vote.report;
   return own.is_compared() ||
          (!can_commit_ && !own.abstains && members_term_ == node_.raft.term &&
-          node_.health.applied >= log_.commit && has_majority(own.hashes, recent_reports(), log_.voters));
+          node_.health.applied >= log_.commit && upgrades_.is_reported_by_majority(own.hashes));
 }
 
 void supervisor::propose_upgrades() {
   if (!node_.leads() || !can_commit_)
     return;
-  if (const auto entry = upgrades_.poll(recent_reports(), node_.members, log_, now(), has_one_program()))
+  if (const auto entry = upgrades_.poll(now()))
     send(actors_->router, propose_upgrade{*entry});
 }
 
@@ -384,9 +353,9 @@ void supervisor::on_removed() {
 }
 
 void supervisor::on_admin_call(const submission& call) {
-  if (call.admin)
+  if (call.as<admin_operation>())
     return admin_requests_.add(call);
-  if (call.transferee)
+  if (call.as<transfer_call>())
     return transfers_.add(call);
   snapshots_.add(call);
   send(actors_->raft, progress_request{false}); // for the commit index

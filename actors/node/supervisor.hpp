@@ -1,11 +1,12 @@
 #pragma once
 #include "actors/node/interfaces.hpp"
 #include "actors/node/supervisor/admin_requests.hpp"
+#include "actors/node/supervisor/laggard_watch.hpp"
 #include "actors/node/supervisor/log_clock.hpp"
 #include "actors/node/supervisor/snapshot_requests.hpp"
 #include "actors/node/supervisor/status_keeper.hpp"
 #include "actors/node/supervisor/transfer_requests.hpp"
-#include "actors/node/supervisor/upgrade_planner.hpp"
+#include "actors/node/supervisor/upgrade_tracker.hpp"
 #include "actors/runtime/actor_base.hpp"
 
 namespace troupe::actors {
@@ -30,7 +31,8 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
  public:
   /// The references must outlive the actor.
   supervisor(caf::actor_config& config, handles_ptr<node_handles> handles, node_view node,
-             founding& directory, node_observer& application, duration max_call_time, host services);
+             founding& directory, node_observer& application, duration timeout, duration max_call_time,
+             host services);
   const char* name() const override { return "supervisor"; }
   behavior_type make_behavior() override;
 
@@ -42,6 +44,7 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   void publish_status();
 
   // ---- health and time
+  log_index applied() const { return {actors_->gauge.applied.load(std::memory_order_relaxed)}; }
   void on_health_tick();
   void on_log_progress(const log_progress& progress);
   log_room_request room_to_keep() const;
@@ -51,10 +54,6 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   void on_replies(const replies_changed& change);
   void pass_to_applier(replica_id from, computed_replies message);
   void publish_programs();
-  bool has_one_program() const;
-  member_report with_upgrade_state(member_report report) const;
-  void note_lost_peers();
-  member_reports recent_reports() const;
   bool is_replay_compared() const;
   void propose_upgrades();
 
@@ -80,7 +79,9 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   log_progress log_;
   instant committed_at_; ///< when the commit index has last advanced, or reached the end of the log
   instant led_at_;       ///< when this node has last known a leader
+  term_number led_term_; ///< that leader's
   health_monitor health_;
+  laggard_watch laggards_;
   raft::leader_fitness fitness_; ///< as Raft has it
   log_clock clock_{host_, log_.voters};
   bool is_time_wanted_ = false;
@@ -96,10 +97,7 @@ class supervisor : public actor_base<supervisor_actor, node_handles> {
   admin_requests admin_requests_;
   transfer_requests transfers_;
   snapshot_requests snapshots_;
-  upgrade_planner upgrades_;
-  std::map<replica_id, peer_started> starts_; ///< the last of each peer
-  std::vector<peer_program> programs_;        ///< as the applier has them
-  std::set<replica_id> lost_peers_;           ///< since their last reports. Another program may run there now
+  upgrade_tracker upgrades_{node_, log_};
   std::optional<std::pair<replica_id, state_hash>> last_hash_; ///< sent again on a new connection
 };
 

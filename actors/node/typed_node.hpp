@@ -10,6 +10,8 @@
 #include "troupe/actors/node/node.hpp"
 #include "troupe/actors/node/typed_result.hpp"
 
+#include <deque>
+
 namespace troupe {
 
 /// It has all functions of `node`, and types those that take a command or show the state.
@@ -48,6 +50,28 @@ class typed_node : public node {
   template <class Command>
   std::future<result_of<State, Command>> submit(const Command& cmd, freshness wanted) {
     return future_of(cmd, wanted);
+  }
+
+  /// Like `node::submit_stream`, for a range of writes of one type. A command that needs a later version than
+  /// the cluster's counts as executed, and its result says that it had no effect.
+  /// @param on_result  like the callback of `submit`
+  template <std::ranges::input_range Commands, class Callback>
+  stream_result submit_stream(Commands&& commands, Callback on_result) {
+    using command_type = std::ranges::range_value_t<Commands>;
+    std::deque<command> sent;
+    const auto encode = [&sent](const command_type& cmd) {
+      return sent.emplace_back(encode_command<State>(cmd));
+    };
+    return node::submit_stream(std::views::transform(std::ranges::ref_view(commands), encode),
+                               [&](const reply& received) {
+                                 typed::deliver<State, command_type>(on_result, sent.front(), received);
+                                 sent.pop_front();
+                               });
+  }
+  template <std::ranges::input_range Commands>
+  stream_result submit_stream(Commands&& commands) {
+    return node::submit_stream(std::views::transform(
+        std::ranges::ref_view(commands), [](const auto& cmd) { return encode_command<State>(cmd); }));
   }
 
   /// Like `node::with_state`.

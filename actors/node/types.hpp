@@ -101,6 +101,14 @@ struct state_comparison {
   bool all_agree() const { return problem.empty() && differing.empty() && unanswered.empty(); }
 };
 
+/// The result of `node::submit_stream`. To go on after a failure, find out how many of the unknown writes
+/// were executed, and begin a new stream behind those.
+struct stream_result {
+  std::size_t executed = 0; ///< so many writes at the beginning of the stream were executed
+  std::size_t unknown = 0;  ///< of so many after those, the first ones may be. No later one ever is
+  std::string problem{};    ///< why the stream has ended early; empty if all its writes were executed
+};
+
 /// The argument of `node::with_state`. It gets the state machine, and the index of the last entry in it.
 using state_function = std::function<void(const state_machine&, log_index)>;
 

@@ -1,6 +1,7 @@
 #pragma once
 // What a node's actors need from the process that hosts them, which may be real or simulated.
 
+#include "actors/runtime/log_level.hpp"
 #include "actors/trace/fwd.hpp"
 #include "protocol/types.hpp"
 
@@ -24,7 +25,7 @@ class node_clock {
   virtual instant from_local(instant local_time) const = 0;
 };
 
-enum class log_level { error, warning, info, debug };
+using troupe::log_level;
 
 /// Services of the hosting process: logging, fatal errors, clocks and tracing. Any actor may use them.
 struct host {

@@ -8,6 +8,7 @@
   NAME compare                     whether their states agree
   NAME remove NAME                 removes a member
   NAME progress                    its term, whom it reaches, and how far each member has applied the log
+  NAME metrics FILE                writes its metrics, in the format of Prometheus
   NAME transfer [NAME]             makes that member the leader, or any fit one
   NAME backup FILE                 writes a backup
   NAME snapshot                    replaces its log with a snapshot

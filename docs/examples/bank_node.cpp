@@ -9,6 +9,7 @@
 
 #include <troupe/node.hpp>
 
+#include <fstream>
 #include <iostream>
 #include <iterator>
 #include <sstream>
@@ -67,6 +68,12 @@ std::string save_trace(troupe::node& node, const std::string& file) try {
   return error.what();
 }
 
+std::string save_metrics(const troupe::node& node, const std::string& file) {
+  std::ofstream out(file);
+  out << troupe::to_prometheus(node.metrics()) << std::flush;
+  return (out ? "saved " : "cannot write ") + file;
+}
+
 std::string describe(const troupe::reply& result) {
   return result.outcome == troupe::outcome::ok ? result.value
                                                : std::string(to_string(result.outcome)) + ": " + result.value;
@@ -86,12 +93,15 @@ std::string execute(troupe::node& node, const std::string& line) {
   std::istringstream in(line);
   const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
   const auto verb = words.empty() ? "" : words[0], argument = words.size() > 1 ? words[1] : "";
-  if (words.size() > 2 && (verb == "remove" || verb == "transfer" || verb == "backup" || verb == "trace"))
+  if (words.size() > 2 &&
+      (verb == "remove" || verb == "transfer" || verb == "backup" || verb == "trace" || verb == "metrics"))
     return verb + " takes one argument, without spaces";
   if (verb == "members")
     return list_members(node);
   if (verb == "progress")
     return describe_progress(node);
+  if (verb == "metrics")
+    return save_metrics(node, argument);
   if (verb == "versions")
     return describe_versions(node);
   if (verb == "compare")

@@ -86,6 +86,7 @@ TEST_CASE_FIXTURE(node_fixture, "an admin handle offers every call, at the leade
     CHECK(app.ask(handle, command{"GET", "k"}, freshness::stale).value == name_of(at));
     CHECK(app.ask(handle, command{"DEL", "k"}, freshness::stale).outcome == outcome::no_effect);
     CHECK(app.ask<node_status>(handle, node_call::status{}).members.size() == size);
+    CHECK(app.ask<node_metrics>(handle, node_call::metrics{}).writes.ok > 0);
     log_index seen;
     CHECK(app.ask(handle, node_call::with_state{[&](const state_machine&, log_index index) { seen = index; }})
               .outcome == outcome::ok);

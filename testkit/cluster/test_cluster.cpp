@@ -143,6 +143,7 @@ const entry_point& test_cluster::entry_of(replica_id id) {
 }
 
 node_status test_cluster::status(replica_id id) const { return cluster_->nodes("a status").status(id); }
+node_metrics test_cluster::metrics(replica_id id) const { return cluster_->nodes("metrics").metrics(id); }
 state_machine& test_cluster::state(replica_id id) const { return cluster_->state(id).inner(); }
 std::string test_cluster::value(replica_id id, std::string_view key) const {
   return cluster_->value(id, key);

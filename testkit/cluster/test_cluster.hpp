@@ -9,6 +9,7 @@
 //   assert(cluster.get("colour") == "blue");  // runs until the next leader replies
 //   assert(cluster.verify().empty());         // no invariant violation, no wrong reply
 
+#include "troupe/actors/node/metrics.hpp"
 #include "troupe/actors/node/types.hpp"
 #include "troupe/actors/state/key_value_store.hpp"
 #include "troupe/actors/state/options.hpp"
@@ -252,6 +253,8 @@ class test_cluster : public cluster_controls {
 
   /// Returns what `node::status` would, also why a node has stopped itself. Throws for course replicas.
   node_status status(replica_id id) const;
+  /// Likewise for `node::metrics`, in virtual time. A node that is down has only a status.
+  node_metrics metrics(replica_id id) const;
   /// Returns the replica's state machine, which is valid until the cluster runs or the replica stops. The
   /// caller must not change it. Throws if the replica is down.
   state_machine& state(replica_id id) const;

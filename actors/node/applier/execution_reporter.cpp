@@ -7,6 +7,17 @@
 
 namespace troupe::actors {
 
+namespace {
+
+/// The window of a node with a short timeout holds only a few times this.
+constexpr duration max_unreported_time = std::chrono::milliseconds(5);
+
+} // namespace
+
+duration execution_reporter::cost_per_write() const {
+  return (current_.time + last_.time) / std::max<std::int64_t>(current_.writes + last_.writes, 1);
+}
+
 void execution_reporter::on_executed(replica_id node, const write_sequence& write, std::size_t bytes) {
   ++current_.writes;
   auto& known = origins_[node];
@@ -14,7 +25,8 @@ void execution_reporter::on_executed(replica_id node, const write_sequence& writ
   known.number = write.number;
   known.unreported_bytes += bytes;
   known.is_due |= ++known.unreported >= std::min(++known.in_period / 3, write_window::max_writes / 4) ||
-                  known.unreported_bytes >= write_window::min_bytes / 4;
+                  known.unreported_bytes >= write_window::min_bytes / 4 ||
+                  cost_per_write() * static_cast<std::int64_t>(known.unreported) >= max_unreported_time;
 }
 
 void execution_reporter::on_loaded(replica_id node, session_id session, std::uint64_t number) {
@@ -44,9 +56,7 @@ execution_report execution_reporter::take(bool is_all_due) {
   for (auto& [node, known] : origins_) {
     if (!known.is_due && (!is_all_due || known.unreported == 0))
       continue;
-    const auto per_write =
-        (current_.time + last_.time) / std::max<std::int64_t>(current_.writes + last_.writes, 1);
-    report.list.push_back({node, {known.session, known.number, per_write * std::ssize(origins_)}});
+    report.list.push_back({node, {known.session, known.number, cost_per_write() * std::ssize(origins_)}});
     known.unreported = known.unreported_bytes = 0;
     known.is_due = false;
   }

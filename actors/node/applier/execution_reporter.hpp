@@ -40,6 +40,7 @@ class execution_reporter {
     std::int64_t writes = 0;
   };
 
+  duration cost_per_write() const;
   execution_report take(bool is_all_due);
 
   std::map<replica_id, origin> origins_;

@@ -95,6 +95,8 @@ void applier::on_snapshot_loaded() {
   loading_snapshot(
       index, [&] { call_state("on_snapshot_loaded", [&] { state_->inner().on_snapshot_loaded(index); }); });
   after_call(state_call::load);
+  if (is_load_from_leader_)
+    actors_->meters->update([](node_metrics& metrics) { ++metrics.snapshots_received; });
   host_.log(log_level::info, fmt::format("loaded a snapshot up to index {}", progress_.applied().value));
   first_entry_since_ = now();
   has_new_members_ = true;
@@ -168,6 +170,7 @@ void applier::on_snapshot_written(const snapshot_written& response) {
     host_.log(log_level::info, fmt::format("saved a snapshot up to index {}, of {} bytes", saved.index.value,
                                            saved.stored_bytes));
     send(actors_->raft, std::move(*snapshot));
+    actors_->meters->update([](node_metrics& metrics) { ++metrics.snapshots_saved; });
     room_ = room_ == room_level::stalled ? room_level::tight : room_level::ample; // until the next tick
     publish_progress();
   }

@@ -99,7 +99,7 @@ bool applier::awaits_confirmation() {
 /// Whether work is due that must not see a write that could still be outvoted.
 bool applier::needs_confirmed_state(instant at) const {
   const auto* const read = reads_.reads.empty() ? nullptr : &reads_.reads.front();
-  return (read && read->request.task && is_due(*read, at)) ||
+  return (read && read->request.as<task_call>() && is_due(*read, at)) ||
          (backup_ && backup_->is_ready() && !backup_->has_view());
 }
 

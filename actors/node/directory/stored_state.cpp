@@ -35,8 +35,9 @@ loaded_state load_stored_state(disk::file_system& files, std::string_view applic
   state.set_founders(file->bootstrap.outcome->founders);
   replicated_state progress(state, {});
   const auto load = [&] { return progress.load_snapshot({stored.snapshot, true}); };
-  if (const auto error = stored.snapshot ? loading_snapshot(stored.snapshot_index(), load) : std::nullopt)
-    throw fail(cannot_load(stored.snapshot_index(), *error));
+  if (stored.snapshot)
+    if (const auto loaded = loading_snapshot(stored.snapshot_index(), load); !loaded)
+      throw fail(cannot_load(stored.snapshot_index(), loaded.error()));
   std::string problem;
   const auto note_first = [&](const std::optional<index_range>& differing) {
     if (differing && problem.empty())

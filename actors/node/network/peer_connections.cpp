@@ -129,10 +129,14 @@ bool peer_connections::send(peer& to, const frames::frame& message) {
     return false;
   if (!frames::reads_additions(to.receiver_session))
     if (const auto instead = without_additions(message))
-      return std::ranges::all_of(*instead, [&to](const frames::frame& plain) { return send(to, plain); });
-  if (const auto* const raft = std::get_if<frames::for_raft>(&message))
+      return std::ranges::all_of(*instead, [&](const frames::frame& plain) { return send(to, plain); });
+  const auto* const raft = std::get_if<frames::for_raft>(&message);
+  if (raft)
     to.monitor.on_raft_message(raft->message);
-  to.monitor.on_queued(to.outbound->send(message));
+  // A notice wakes the follower and its applier just when the leader's caller is about to write again.
+  const bool may_wait =
+      raft && std::holds_alternative<commit_notice>(raft->message) && host_.now() >= to.awaits_commits_until;
+  to.monitor.on_queued(may_wait ? to.outbound->send_with_next(message) : to.outbound->send(message));
   return true;
 }
 
@@ -192,6 +196,14 @@ bool peer_connections::has_room(replica_id to) const {
   return std::ranges::none_of(peers_, [to](const peer& other) {
     return other.receiver.id == to && other.outbound && other.outbound->queued_bytes() > max_queued_bytes;
   });
+}
+
+std::uint64_t peer_connections::connection_to(replica_id to) const {
+  std::uint64_t latest = 0;
+  for (const auto& other : peers_)
+    if (other.receiver.id == to)
+      latest = std::max(latest, other.connection);
+  return latest;
 }
 
 /// A peer sends an echo every second.
@@ -297,7 +309,8 @@ void peer_connections::on_welcome(peer& to, const frames::welcome& welcome) {
   to.is_in_other_cluster = false;
   if (position_)
     send(to, *position_);
-  report(to.receiver.id, peer_connected{to.receiver.id});
+  to.connection = ++welcomes_;
+  report(to.receiver.id, peer_connected{to.receiver.id, to.connection});
   listener_.on_peer_changed(to.endpoint);
 }
 
@@ -455,7 +468,9 @@ void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> re
     else
       is_valid = false;
   }
-  const auto [receipt, is_progress] = from.monitor.on_read(bytes, partial_bytes, host_.now());
+  const auto now = host_.now();
+  note_waiting(from, messages.messages, now);
+  const auto [receipt, is_progress] = from.monitor.on_read(bytes, partial_bytes, now);
   if (receipt)
     send_back(*link, *receipt);
   if (is_progress)
@@ -468,6 +483,18 @@ void peer_connections::on_inbound_read(peer& from, std::vector<frames::frame> re
     listener_.on_bootstrap_request(from.endpoint, *last_request);
   if (!is_valid)
     on_closed(*link, "it has sent an unexpected message");
+}
+
+/// A request that takes longer than this does not notice a late commit notice.
+void peer_connections::note_waiting(peer& from, const std::vector<node_message>& messages, instant now) {
+  const auto until = now + std::chrono::milliseconds(100);
+  for (const auto& message : messages)
+    if (std::holds_alternative<node_request>(message))
+      from.awaits_commits_until = until;
+    else if (const auto* const replies = std::get_if<computed_replies>(&message);
+             replies && replies->is_question)
+      for (auto& other : peers_)
+        other.awaits_commits_until = until;
 }
 
 void peer_connections::close_inbound(peer& from) {

@@ -23,6 +23,8 @@ class connection {
   virtual ~connection() = default;
   /// Queues a frame, and returns its size in bytes.
   virtual std::size_t send(const frames::frame& message) = 0;
+  /// Like `send`, but the frame may wait for about a millisecond, to share a write with the next one.
+  virtual std::size_t send_with_next(const frames::frame& message) { return send(message); }
   /// What has not left this node yet.
   virtual std::size_t queued_bytes() const = 0;
   /// Discards what is queued. Nothing more is reported about this connection.
@@ -115,6 +117,8 @@ class peer_connections {
   /// Whether the connection to this member is established, and whether it then takes a further frame.
   bool is_open(replica_id to) const;
   bool has_room(replica_id to) const;
+  /// A number that rises with each `peer_connected` about this member.
+  std::uint64_t connection_to(replica_id to) const;
   connection_table table() const;
   /// Call once per second.
   void check();
@@ -142,6 +146,7 @@ class peer_connections {
     connection_ptr outbound{};
     frames::credentials receiver{}; ///< these two are from its `welcome`
     session_id receiver_session{};
+    std::uint64_t connection = 0; ///< see `connection_to`
     dial_hints hints{};
     instant hello_sent_at{};
     duration backoff{0};
@@ -153,6 +158,8 @@ class peer_connections {
     session_id sender_session{};
     std::string inbound_cluster{};
     unsigned idle_checks = 0; ///< since the last read
+    instant
+        awaits_commits_until{}; ///< because it has sent a write, or a member asks for the hashes of replies
     cluster::connection_monitor monitor{};
   };
   /// An inbound connection that has not been welcomed.
@@ -166,7 +173,7 @@ class peer_connections {
   void dial(peer& to);
   bool is_alias(const peer& to) const;
   void fail(peer& to, std::string reason);
-  static bool send(peer& to, const frames::frame& message);
+  bool send(peer& to, const frames::frame& message);
   void on_outbound_frame(peer& to, frames::frame received);
   void on_welcome(peer& to, const frames::welcome& welcome);
   void on_refusal(peer& to, const frames::refusal& refusal);
@@ -178,6 +185,7 @@ class peer_connections {
   void admit(const frames::hello& hello, const connection_ptr& link);
   void on_inbound_read(peer& from, std::vector<frames::frame> received, std::size_t bytes,
                        std::size_t partial_bytes);
+  void note_waiting(peer& from, const std::vector<node_message>& messages, instant now);
   void close_inbound(peer& from);
 
   static bool has_recently_sent(const peer& from);
@@ -196,6 +204,7 @@ class peer_connections {
   std::string cluster_;
   frames::credentials own_;
   session_id session_;
+  std::uint64_t welcomes_ = 0;
   std::optional<cluster::position_report> position_; ///< the last that was announced
   std::list<peer> peers_;                            ///< only `check` erases any
   handshake_list handshakes_;                        ///< oldest first

@@ -17,8 +17,6 @@ namespace troupe {
 
 namespace {
 
-using actors::log_level;
-
 /// While this many lines wait for `on_log`, further ones are dropped.
 constexpr std::size_t max_queued_log_lines = 10'000;
 /// How long the destructor waits for pending requests, and then for the leadership transfer.
@@ -75,6 +73,7 @@ void node::process::start() try {
                                  .make_state = options_.make_state,
                                  .host = actors::with_clock_lag(make_host(), data_path_, run_on_disk),
                                  .raft = raft,
+                                 .meters = meters_,
                                  .snapshots = {.snapshot_after_bytes = options_.snapshot_after_bytes},
                                  .timeout = options_.timeout,
                                  .max_call_time = options_.max_call_time,
@@ -82,6 +81,8 @@ void node::process::start() try {
                                  .witness_files = &*witness_files},
       *files, static_cast<actors::node_host&>(*this));
   sockets->serve(runtime->peers());
+  log(log_level::info, fmt::format("starting version {} of {}, with Troupe {}", options_.version,
+                                   options_.application, TROUPE_VERSION));
   runtime->start();
   for (auto* const user : {&files, &applier_files, &witness_files})
     (*user)->wait_in_shortages(
@@ -407,15 +408,12 @@ void node::process::log(log_level level, const std::string& text) {
     return;
   }
   ++queued_log_lines_;
-  const auto* const prefix = level == log_level::error     ? "error: "
-                             : level == log_level::warning ? "warning: "
-                                                           : "";
-  log_thread_.post([this, line = prefix + printable(text, text.size())] {
+  log_thread_.post([this, level, line = printable(text, text.size())] {
     --queued_log_lines_;
     if (const auto dropped = dropped_log_lines_.exchange(0); dropped > 0)
       log(log_level::warning, fmt::format("{} lines were dropped, because on_log was too slow", dropped));
     if (!is_log_closed_)
-      options_.on_log(line);
+      options_.on_log(level, line);
   });
 }
 

@@ -41,6 +41,8 @@ class node::process final : actors::node_host,
 
   void submit(command cmd, freshness wanted, std::move_only_function<void(reply)>&& on_reply);
   std::future<reply> submit(command cmd, freshness wanted);
+  stream_result run_stream(std::move_only_function<std::optional<command>()>& next,
+                           const std::function<void(reply)>& on_reply);
 
   void submit_for_actor(command cmd, freshness wanted, completion<> done) override;
   void remove_member(std::string_view name, completion<> done) override;
@@ -51,6 +53,7 @@ class node::process final : actors::node_host,
   void snapshot(completion<> done) override;
   void watch_status(std::function<bool()> notify) override;
   node_status status() override;
+  node_metrics metrics() override { return meters_->read(status(), pending_bytes_); }
 
   void save_trace(const std::filesystem::path& file);
   bool wait_until_ready(std::chrono::milliseconds timeout);
@@ -107,6 +110,7 @@ class node::process final : actors::node_host,
   void announce_status();
   void check_certificates();
   void submit_command(command cmd, freshness wanted, std::shared_ptr<call> from);
+  std::future<reply> submit_in_stream(actors::write_call write);
   void submit(actors::submission request, std::shared_ptr<call> from);
   void submit(actors::submission request, completion<> done);
   void on_answered();
@@ -125,6 +129,7 @@ class node::process final : actors::node_host,
 
   const std::string data_path_ = std::filesystem::absolute(options_.data);
   const pid_t creator_ = ::getpid();
+  const std::shared_ptr<actors::node_meters> meters_ = std::make_shared<actors::node_meters>();
 
   std::recursive_timed_mutex classifier_mutex_; ///< `is_read` may call `exit`, which destroys a global node
   std::shared_ptr<state_machine> classifier_; ///< stays in its initial state, and is used only for `is_read`

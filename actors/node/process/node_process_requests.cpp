@@ -10,8 +10,6 @@ namespace troupe {
 
 namespace {
 
-/// Estimates the memory of a pending request, apart from its arguments.
-constexpr std::size_t request_overhead_bytes = 512;
 /// How soon a caller that waits for `is_read` notices that the node is being destroyed.
 constexpr std::chrono::milliseconds classifier_poll_interval{50};
 /// More than any name has.
@@ -25,7 +23,8 @@ class node::process::call final : public actors::caller, public std::enable_shar
   explicit call(process& owner) : owner_(owner) {}
 
   /// The node has taken the request, which counts for so much in `max_pending_bytes`.
-  void accept(std::size_t bytes) {
+  void accept(std::size_t bytes, instant at) {
+    accepted_at_ = at;
     owner_.pending_bytes_ += bytes_ = bytes;
     ++owner_.unanswered_;
     if (on_reply)
@@ -35,6 +34,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
   void refuse(std::string reason) {
     const auto kept_alive = owner_.shared_from_this(); // the callback may destroy the node
     result_ = {outcome::no_effect, std::move(reason)};
+    owner_.meters_->on_answer(kind, outcome::no_effect, {});
     if (on_reply)
       owner_.callbacks_.run_or_post([self = shared_from_this()] { self->run_callback(); });
     else
@@ -44,6 +44,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
   void deliver(reply result) override {
     result_ = std::move(result);
     result_.mid = std::move(mid);
+    owner_.meters_->on_answer(kind, result_.outcome, owner_.now() - accepted_at_);
     if (on_reply) {
       owner_.waiting_reply_bytes_ += result_.value.size();
       owner_.callbacks_.post([self = shared_from_this()] {
@@ -70,6 +71,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
   completion<> done;
   completion<state_comparison> on_comparison;
   actors::state_task_ptr task;
+  request_metrics node_metrics::*kind = nullptr; ///< see `node_meters::on_answer`
 
  private:
   void run_callback() { std::exchange(on_reply, nullptr)(std::move(result_)); }
@@ -98,6 +100,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
 
   process& owner_;
   std::size_t bytes_ = 0;
+  instant accepted_at_;
   reply result_;
 };
 
@@ -127,42 +130,55 @@ void node::process::submit(actors::submission request, completion<> done) {
 }
 
 void node::process::remove_member(std::string_view name, completion<> done) {
-  submit({.admin = troupe::remove_member{std::string(name.substr(0, max_name_bytes))}}, std::move(done));
+  submit({troupe::remove_member{std::string(name.substr(0, max_name_bytes))}}, std::move(done));
 }
 
 void node::process::compare_states(completion<state_comparison> done) {
   auto from = std::make_shared<call>(*this);
   from->on_comparison = std::move(done);
-  submit({.admin = troupe::compare_states{}}, std::move(from));
+  submit({troupe::compare_states{}}, std::move(from));
 }
 
 void node::process::transfer_leadership(std::string_view to, completion<> done) {
-  submit({.transferee = std::string(to.substr(0, max_name_bytes))}, std::move(done));
+  submit({actors::transfer_call{std::string(to.substr(0, max_name_bytes))}}, std::move(done));
 }
 
-void node::process::snapshot(completion<> done) { submit({.is_snapshot = true}, std::move(done)); }
+void node::process::snapshot(completion<> done) { submit({actors::snapshot_call{}}, std::move(done)); }
 
 void node::process::with_state(state_function function, freshness wanted, completion<> done) {
   if (!function)
     return done({outcome::no_effect, "the function is empty"});
   auto task = std::make_shared<actors::state_task>(actors::state_task{std::move(function)});
-  submit({.is_read = true, .wanted = wanted, .task = std::move(task)}, std::move(done));
+  submit({actors::task_call{std::move(task), wanted}}, std::move(done));
 }
 
 void node::process::submit_command(command cmd, freshness wanted, std::shared_ptr<call> from) {
-  actors::submission request{.command = std::move(cmd), .wanted = wanted};
-  auto reads = is_read(request.command);
+  auto reads = is_read(cmd);
+  from->kind = reads.value_or(false) ? &node_metrics::reads : &node_metrics::writes;
   if (!reads)
     return from->refuse(std::move(reads.error()));
-  request.is_read = *reads;
-  if (wanted == freshness::stale && !request.is_read)
+  if (*reads)
+    return submit({actors::read_call{std::move(cmd), wanted}}, std::move(from));
+  if (wanted == freshness::stale)
     return from->refuse(actors::write_cannot_be_stale);
-  submit(std::move(request), std::move(from));
+  submit({actors::write_call{std::move(cmd)}}, std::move(from));
+}
+
+std::future<reply> node::process::submit_in_stream(actors::write_call write) {
+  auto from = std::make_shared<call>(*this);
+  from->kind = &node_metrics::writes;
+  auto future = from->promise.emplace().get_future();
+  if (auto reads = is_read(write.command); reads.value_or(true))
+    from->refuse(reads.error_or("the command is a read, and a stream takes only writes"));
+  else
+    submit({std::move(write)}, std::move(from));
+  return future;
 }
 
 void node::process::submit(actors::submission request, std::shared_ptr<call> from) {
   auto& waiting = *from;
-  waiting.task = request.task;
+  if (const auto* const state = request.as<actors::task_call>())
+    waiting.task = state->task;
   request.caller = std::move(from);
   if (auto taken = enqueue(request, waiting); !taken)
     waiting.refuse(std::move(taken.error()));
@@ -190,7 +206,7 @@ void node::process::backup(const std::filesystem::path& file, completion<> done)
   lock.unlock();
   const auto task = std::make_shared<actors::state_task>();
   task->backup = next;
-  submit({.is_read = true, .task = task}, [next](reply begun) {
+  submit({actors::task_call{task}}, [next](reply begun) {
     if (begun.outcome != outcome::ok)
       next->fail(std::move(begun.value));
   });
@@ -225,8 +241,7 @@ std::expected<bool, std::string> node::process::is_read(const command& cmd) try 
 }
 
 std::expected<void, std::string> node::process::enqueue(actors::submission& request, call& from) {
-  const auto& cmd = request.command;
-  const auto bytes = request_overhead_bytes + cmd.total_bytes() + cmd.size() * sizeof(std::string_view);
+  const auto bytes = actors::pending_bytes_of(request.command());
   const std::lock_guard lock(mutex_);
   if (refusal_)
     return std::unexpected(*refusal_);
@@ -237,9 +252,10 @@ std::expected<void, std::string> node::process::enqueue(actors::submission& requ
         fmt::format("too many requests are pending: they take {} bytes, and max_pending_bytes is {}", pending,
                     options_.max_pending_bytes));
   }
-  request.follows_refusal = !request.is_read && std::exchange(has_refused_, false);
-  from.accept(bytes);
+  if (auto* const write = request.as<actors::write_call>())
+    write->follows_refusal = std::exchange(has_refused_, false);
   request.submitted_at = now();
+  from.accept(bytes, request.submitted_at);
   inbox_.push_back(std::move(request));
   if (inbox_.size() == 1)
     parts_->raft_thread.wake();

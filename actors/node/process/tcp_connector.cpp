@@ -26,11 +26,16 @@ class tcp_connector::tcp_connection final : public connection, public net::frame
   using framed_connection::read;
 
   std::size_t send(const frames::frame& message) override {
-    const auto before = send_queue_.size();
-    if (before == 0)
+    if (std::exchange(is_delayed_, false) || send_queue_.empty())
       owner_.unflushed_.push_back(shared_from_this());
-    frames::encode(send_queue_, message);
-    return send_queue_.size() - before;
+    return queue(message);
+  }
+  std::size_t send_with_next(const frames::frame& message) override {
+    if (send_queue_.empty()) {
+      is_delayed_ = true;
+      owner_.flush_later(shared_from_this());
+    }
+    return queue(message);
   }
   std::size_t queued_bytes() const override { return framed_connection::queued_bytes(); }
   void close() override {
@@ -47,6 +52,12 @@ class tcp_connector::tcp_connection final : public connection, public net::frame
 
  private:
   friend framed_connection;
+
+  std::size_t queue(const frames::frame& message) {
+    const auto before = send_queue_.size();
+    frames::encode(send_queue_, message);
+    return send_queue_.size() - before;
+  }
 
   bool on_read(boost::system::error_code error, std::size_t bytes) {
     if (is_closed_)
@@ -69,11 +80,12 @@ class tcp_connector::tcp_connection final : public connection, public net::frame
   tcp_connector& owner_;
   std::string remote_host_;
   bool is_closed_ = false;
+  bool is_delayed_ = false; ///< the queued frames wait for the next one
 };
 
 tcp_connector::tcp_connector(asio::io_context& io, const std::vector<host_port>& listen_at,
                              asio::ssl::context* tls, callbacks notify)
-    : io_(io), tls_(tls), resolver_(io), handshakes_(std::move(notify.log)),
+    : io_(io), tls_(tls), resolver_(io), delay_(io), handshakes_(std::move(notify.log)),
       on_shortage_(std::move(notify.on_shortage)) {
   for (const auto& address : listen_at)
     try {
@@ -96,6 +108,8 @@ void tcp_connector::close() {
   peers_ = nullptr;
   listeners_.clear();
   unflushed_.clear();
+  delayed_.clear();
+  delay_.cancel();
   for (const auto& attempt : std::exchange(dialers_, {}))
     attempt->cancel();
   while (handshakes_.size() > 0)
@@ -133,6 +147,20 @@ void tcp_connector::flush() {
   for (const auto& open : unflushed_)
     open->flush();
   unflushed_.clear();
+}
+
+/// One timer serves all connections, and is not stopped if their frames leave earlier.
+void tcp_connector::flush_later(std::shared_ptr<tcp_connection> open) {
+  if (delayed_.empty()) {
+    delay_.expires_after(std::chrono::milliseconds(1));
+    delay_.async_wait([this](boost::system::error_code cancelled) {
+      if (!cancelled)
+        for (const auto& due : std::exchange(delayed_, {}))
+          due->flush();
+    });
+  }
+  if (!std::ranges::contains(delayed_, open))
+    delayed_.push_back(std::move(open));
 }
 
 void tcp_connector::on_accept(asio::ip::tcp::socket socket) {

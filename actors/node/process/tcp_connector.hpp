@@ -6,6 +6,8 @@
 #include "actors/net/pending_handshakes.hpp"
 #include "actors/node/network/peer_connections.hpp"
 
+#include <boost/asio/steady_timer.hpp>
+
 namespace troupe::actors {
 
 /// Belongs to the thread of the io_context.
@@ -43,6 +45,7 @@ class tcp_connector {
   class tcp_connection;
 
   void check_for_shortage(const endpoint& peer);
+  void flush_later(std::shared_ptr<tcp_connection> open);
   void on_accept(asio::ip::tcp::socket socket);
   std::shared_ptr<tcp_connection> start_connection(std::unique_ptr<net::stream> established);
 
@@ -50,9 +53,10 @@ class tcp_connector {
   asio::ssl::context* tls_;
   peer_connections* peers_ = nullptr; ///< null after `close`
   net::resolver resolver_;
+  asio::steady_timer delay_; ///< runs while `delayed_` is not empty
   net::pending_handshakes handshakes_;
   std::list<std::shared_ptr<net::dialer>> dialers_; ///< those in progress
-  std::vector<std::shared_ptr<tcp_connection>> unflushed_;
+  std::vector<std::shared_ptr<tcp_connection>> unflushed_, delayed_;
   std::list<net::listener> listeners_;
   std::function<void(const std::string&)> on_shortage_;
 };

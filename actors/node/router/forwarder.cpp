@@ -11,12 +11,26 @@ constexpr duration timeout_check_interval = std::chrono::milliseconds(100);
 /// The pause between a rejection and the retransmission doubles, until a write succeeds.
 constexpr duration min_retransmit_pause = std::chrono::milliseconds(10);
 constexpr duration max_retransmit_pause = std::chrono::milliseconds(500);
-/// How long a write waits for its number in an overloaded cluster, and at a node whose disk is full.
+/// How long a write waits for its number at a node whose disk is full.
 constexpr duration max_hopeless_wait = std::chrono::seconds(1);
+constexpr auto overloaded_reason =
+    "the cluster is overloaded: the write could not have been executed in time";
+
+/// An administrative operation may be the cure for the load, and a stream keeps to the cluster's pace.
+bool is_sheddable(const submission& write) {
+  const auto* const call = write.as<write_call>();
+  return call && !call->stream;
+}
 
 } // namespace
 
 // ---- inputs
+
+void forwarder::submit(submission write) {
+  if (const auto* const call = write.as<write_call>(); call && call->follows_refusal)
+    shedder_.on_overflow(write.submitted_at);
+  queued_.push_back(std::move(write));
+}
 
 /// A leader never loses an entry that it has appended, so the writes stay sent while its term lasts.
 void forwarder::on_leader(replica_id leader, term_number term, instant now) {
@@ -136,7 +150,7 @@ forwarder::output forwarder::poll(const situation& node) {
       disk_full_since_ == never)
     number_queued(now);
   if (check_at_ == never && (!queued_.empty() || timed_out_ < writes_.size()))
-    check_at_ = now + timeout_check_interval;
+    check_at_ = now + std::min(timeout_check_interval, patience());
   return std::exchange(output_, {});
 }
 
@@ -192,51 +206,60 @@ void forwarder::number_queued(instant now) {
   if (!queued_.empty() && window_.has_room(now))
     output_.requests.reserve(std::min(queued_.size(), write_window::max_writes));
   while (!queued_.empty() && window_.has_room(now)) {
-    auto& next = queued_.front();
-    if (must_refuse(next, now)) {
-      refuse_first("the cluster is overloaded: the write could not have been executed in time");
-      continue;
-    }
-    window_.on_sent(next.command.total_bytes(), now);
-    awaited_.push_back({++last_number_, next.ticket, next.caller});
-    send(writes_.emplace_back(numbered_write{{std::move(next.id),
-                                              std::move(next.command),
-                                              write_sequence{session_, last_number_},
-                                              {std::move(next.admin)}},
-                                             next.ticket,
-                                             std::move(next.caller),
-                                             next.deadline}));
-    queued_.pop_front();
+    const auto* const write = queued_.front().as<write_call>();
+    if (write && write->stream && write->stream->has_failed)
+      refuse_first("an earlier write of the stream has failed");
+    else if (is_too_late(queued_.front(), now))
+      refuse_first(overloaded_reason);
+    else
+      number_first(now);
   }
+  shed_load(now);
 }
 
-/// A write that has hardly waited always gets its chance, in case the estimate is wrong.
-///
+void forwarder::number_first(instant now) {
+  auto& next = queued_.front();
+  window_.on_sent(next.command_bytes(), now);
+  awaited_.push_back({++last_number_, next.ticket, next.caller});
+  node_request request{std::move(next.id), {}, write_sequence{session_, last_number_}};
+  if (auto* const write = next.as<write_call>())
+    request.command = std::move(write->command);
+  else
+    request.admin.value = std::get<admin_operation>(std::move(next.call));
+  send(writes_.emplace_back(
+      numbered_write{std::move(request), next.ticket, std::move(next.caller), next.deadline}));
+  queued_.pop_front();
+}
+
 /// If the queue is too long to be worked off, some writes must be refused anyway. Those that begin then have
 /// time left for a failover.
-///
-/// A write that is late behind a backlog, or a queue that has overflowed and filled up again, shows that the
-/// load is no burst. The queue is then kept short, so that it ends with the load.
-bool forwarder::must_refuse(const submission& write, instant now) {
-  const auto waited = now - write.submitted_at;
-  const auto timeout = write.deadline - write.submitted_at;
-  if (waited <= std::min(timeout / 10, max_hopeless_wait))
+bool forwarder::is_too_late(const submission& write, instant now) {
+  if (now - write.submitted_at <= patience())
     return false;
-  const auto expected = window_.expected_time(write.command.total_bytes());
-  const auto end = now + expected + expected / 4;
-  if (write.admin) // it may be the cure for the load
-    return end >= write.deadline;
-  const bool is_too_long = now + window_.cost() * std::ssize(queued_) >= queued_.back().deadline;
-  const bool is_late = end + (is_too_long ? timeout / 3 : duration::zero()) >= write.deadline;
-  const bool is_shed =
-      (write.follows_refusal || write.submitted_at < overloaded_until_) && waited > max_hopeless_wait;
-  if ((is_late || is_shed) && expected >= write_window::max_backlog / 2)
-    overloaded_until_ = now + 2 * std::max(expected, max_hopeless_wait);
-  return is_late || is_shed;
+  const auto needed = window_.latency() + window_.latency() / 4;
+  const bool is_too_long =
+      window_.pace() * static_cast<std::int64_t>(queued_.size() + window_.size()) >= timeout_;
+  const auto spare = is_too_long && is_sheddable(write) ? timeout_ / 3 : duration::zero();
+  if (is_too_long && now + needed + timeout_ / 3 >= write.deadline)
+    shedder_.on_overflow(now);
+  return now + needed + spare >= write.deadline;
+}
+
+void forwarder::shed_load(instant now) {
+  const auto first_wait = queued_.empty() ? std::nullopt : std::optional(now - queued_.front().submitted_at);
+  if (!shedder_.must_empty({queued_.size() + window_.size(), window_.pace(), first_wait}, now))
+    return;
+  for (auto& write : std::exchange(queued_, {}))
+    if (is_sheddable(write))
+      output_.failures.push_back(
+          {write.ticket, std::move(write.caller), {outcome::no_effect, overloaded_reason}});
+    else
+      queued_.push_back(std::move(write));
 }
 
 void forwarder::refuse_first(const char* reason) {
   auto& first = queued_.front();
+  first.end_stream();
   output_.failures.push_back({first.ticket, std::move(first.caller), {outcome::no_effect, reason}});
   queued_.pop_front();
 }

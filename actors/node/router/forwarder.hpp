@@ -3,6 +3,7 @@
 // no socket.
 
 #include "actors/node/messages.hpp"
+#include "actors/node/router/load_shedder.hpp"
 #include "actors/node/router/write_window.hpp"
 
 #include <boost/container/deque.hpp>
@@ -27,9 +28,12 @@ class forwarder {
     std::vector<failed_request> failures;
   };
 
-  forwarder(replica_id self, session_id session) : self_(self), session_(session), window_(self) {}
+  /// @param timeout  of each write
+  forwarder(replica_id self, session_id session, duration timeout)
+      : self_(self), session_(session), timeout_(timeout), window_(self, timeout), shedder_(patience()) {}
 
-  void submit(submission write) { queued_.push_back(std::move(write)); }
+  /// @param write  a `write_call` or an `admin_operation`
+  void submit(submission write);
   /// Call for each change of the term or the leader.
   /// @param leader  `no_replica` if there is none
   void on_leader(replica_id leader, term_number term, instant now);
@@ -94,12 +98,17 @@ class forwarder {
   bool may_send_copies(const situation& node);
   void retransmit(const situation& node);
   void number_queued(instant now);
-  bool must_refuse(const submission& write, instant now);
+  void number_first(instant now);
+  bool is_too_late(const submission& write, instant now);
+  void shed_load(instant now);
+  /// A write that has waited no longer than this always gets its chance.
+  duration patience() const { return timeout_ / 10; }
   void refuse_first(const char* reason);
   void send(numbered_write& write);
 
   replica_id self_;
   session_id session_;
+  duration timeout_;
   session_id replaces_;
   session_state state_ = session_state::opening;
   bool is_opening_sent_ = false;
@@ -112,7 +121,7 @@ class forwarder {
   std::uint64_t last_number_ = 0;
   std::vector<awaited_write> awaited_;
   write_window window_;
-  instant overloaded_until_;
+  load_shedder shedder_;
   instant disk_full_since_ = never;
 
   /// After a rejection, the writes behind it are rejected too. So no new one is sent until all are complete.

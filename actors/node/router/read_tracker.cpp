@@ -34,7 +34,7 @@ void read_tracker::on_index(const read_index_response& response, instant now) {
   for (; response.index && !unindexed_.empty() && unindexed_.front().ticket <= *covered_;
        unindexed_.pop_front()) {
     auto& read = indexed_.emplace_back(indexed_read{std::move(unindexed_.front()), *response.index});
-    read.min_time = read.request.task ? wall_time{} : response.min_time;
+    read.min_time = read.request.as<task_call>() ? wall_time{} : response.min_time;
     read.patient_until = now + (read.request.deadline - now) / 2;
   }
   covered_.reset();
@@ -51,13 +51,14 @@ read_tracker::output read_tracker::poll(instant now, bool may_begin) {
   expire(now, due.failures);
   if (needs_request() && now >= request_at_) {
     covered_ = unindexed_.back().ticket;
-    due.request = {session_, ++last_number_, term_,
-                   std::ranges::any_of(unindexed_, [](const submission& read) { return !read.task; })};
+    due.request = {
+        session_, ++last_number_, term_,
+        std::ranges::any_of(unindexed_, [](const submission& read) { return !read.as<task_call>(); })};
   }
   for (; may_begin && !indexed_.empty() && running_.size() < window_requests && running_bytes_ < window_bytes;
        indexed_.pop_front()) {
     const auto& read = due.reads.emplace_back(std::move(indexed_.front())).request;
-    running_.push_back({read.ticket, read.caller, read.deadline, read.command.total_bytes()});
+    running_.push_back({read.ticket, read.caller, read.deadline, read.command_bytes()});
     running_bytes_ += running_.back().bytes;
   }
   return due;

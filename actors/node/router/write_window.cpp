@@ -3,8 +3,15 @@
 #include <boost/container/small_vector.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace troupe::actors {
+
+write_window::write_window(replica_id self, duration timeout)
+    : self_(self), backlog_(std::min(max_backlog, timeout / 4)),
+      transfer_time_(std::min(max_transfer_time, timeout / 4)),
+      min_bytes_(min_bytes * static_cast<std::size_t>(transfer_time_.count()) /
+                 static_cast<std::size_t>(max_transfer_time.count())) {}
 
 void write_window::set_voters(const std::vector<replica_id>& heard, std::size_t quorum, instant now) {
   voters_ = heard;
@@ -41,22 +48,35 @@ void write_window::update(instant now) {
     if (costs[needed - 1] != duration::max())
       cost_ = std::max(cost_, costs[needed - 1]);
   }
+  bool has_trip_ended = false;
   for (; last_finished_ < finished && !in_flight_.empty(); ++last_finished_, in_flight_.pop_front()) {
-    const auto& last = in_flight_.front();
-    const auto took =
-        std::max<duration>(now - std::max(last.sent_at, resent_at_), std::chrono::microseconds(1));
-    bytes_per_second_ = static_cast<double>(last.bytes_in_flight) / in_seconds(took);
-    min_latency_ = std::min(took, is_probing_ ? max_transfer_time : min_latency_);
-    if (is_probing_ || now >= period_began_at_ + max_backlog) {
-      last_peak_ = is_probing_ ? 0 : peak_;
-      peak_ = 0;
-      period_began_at_ = now;
-    }
-    peak_ = std::max(peak_, last.writes_in_flight);
-    bytes_ -= last.bytes;
-    finished_at_ = now;
-    is_probing_ = false;
+    on_finished(in_flight_.front(), now);
+    has_trip_ended = in_flight_.front().sent_at >= trip_began_at_;
   }
+  if (has_trip_ended) {
+    trips_ = {trips_[1], std::exchange(trip_, {.pace = duration::max()})};
+    trip_began_at_ = now;
+  }
+}
+
+void write_window::on_finished(const write& last, instant now) {
+  const auto took =
+      std::max<duration>(now - std::max(last.sent_at, resent_at_), std::chrono::microseconds(1));
+  bytes_per_second_ = static_cast<double>(last.bytes_in_flight) / in_seconds(took);
+  min_latency_ = std::min(took, is_probing_ ? transfer_time_ : min_latency_);
+  if (is_probing_ || now >= period_began_at_ + max_backlog) {
+    last_peak_ = is_probing_ ? 0 : peak_;
+    peak_ = 0;
+    period_began_at_ = now;
+  }
+  peak_ = std::max(peak_, last.writes_in_flight);
+  trip_.latency = took;
+  trip_.pace = std::min(trip_.pace, took / static_cast<std::int64_t>(last.writes_in_flight));
+  if (is_probing_)
+    trips_ = {};
+  bytes_ -= last.bytes;
+  finished_at_ = now;
+  is_probing_ = false;
 }
 
 bool write_window::is_probing(instant now) const {
@@ -72,23 +92,12 @@ std::size_t write_window::growth_limit() const {
 
 bool write_window::has_room(instant now) const {
   const auto count = in_flight_.size();
-  if (count >= growth_limit() || bytes_ >= max_bytes ||
-      cost_ * static_cast<std::int64_t>(count) >= max_backlog)
+  if (count >= growth_limit() || bytes_ >= max_bytes || cost_ * static_cast<std::int64_t>(count) >= backlog_)
     return false;
   if (is_probing(now))
-    return count < probe_writes && bytes_ < min_bytes;
-  return bytes_ < min_bytes ||
-         static_cast<double>(bytes_) < bytes_per_second_ * in_seconds(min_latency_ + max_transfer_time);
-}
-
-/// Few bytes in flight show the latency of the links, and not their rate.
-duration write_window::expected_time(std::size_t bytes) const {
-  const auto executing = cost_ * static_cast<std::int64_t>(in_flight_.size() + 1);
-  if (bytes_ < min_bytes / 2 || is_probing_)
-    return executing;
-  const std::chrono::duration<double> transfer(
-      std::min(static_cast<double>(bytes_ + bytes) / bytes_per_second_, 2 * in_seconds(max_transfer_time)));
-  return std::max(executing, std::chrono::duration_cast<duration>(transfer));
+    return count < probe_writes && bytes_ < min_bytes_;
+  return bytes_ < min_bytes_ ||
+         static_cast<double>(bytes_) < bytes_per_second_ * in_seconds(min_latency_ + transfer_time_);
 }
 
 } // namespace troupe::actors

@@ -4,6 +4,7 @@
 
 #include "protocol/node_messages.hpp"
 
+#include <array>
 #include <deque>
 #include <map>
 
@@ -18,11 +19,13 @@ class write_window {
   static constexpr std::size_t probe_writes = 8;
   static constexpr std::size_t min_bytes = 512 << 10;
   /// How long the state machines may need for the writes in flight, and how much longer than for a lone write
-  /// the links and disks may.
+  /// the links and disks may. Neither exceeds a quarter of the timeout, and `min_bytes` shrinks with the
+  /// second.
   static constexpr duration max_backlog = std::chrono::milliseconds(700);
   static constexpr duration max_transfer_time = std::chrono::seconds(2);
 
-  explicit write_window(replica_id self) : self_(self) {}
+  /// @param timeout  of the node's requests
+  write_window(replica_id self, duration timeout);
 
   /// @param heard  the voters whose progress reaches this node.
   /// @param quorum  how many of them must have executed a write
@@ -34,10 +37,13 @@ class write_window {
   void on_executed(replica_id member, const writes_executed& progress, instant now);
 
   bool has_room(instant now) const;
-  /// How long a further write would take.
-  duration expected_time(std::size_t bytes) const;
-  /// How long the state machines need for one write.
-  duration cost() const { return cost_; }
+  std::size_t size() const { return in_flight_.size(); }
+  /// How long a write takes once it is sent, and how often the cluster then finishes one. Each is the better
+  /// result of the last two round trips, so that one slow write or a failover does not condemn the queue.
+  duration latency() const {
+    return is_probing_ ? duration::zero() : std::min(trips_[0].latency, trips_[1].latency);
+  }
+  duration pace() const { return std::min(trips_[0].pace, trips_[1].pace); }
 
  private:
   struct write {
@@ -46,11 +52,18 @@ class write_window {
     std::size_t bytes_in_flight, writes_in_flight; ///< when it was sent, including itself
   };
 
+  struct round_trip {
+    duration latency{0}, pace{0};
+  };
+
   void update(instant now);
+  void on_finished(const write& last, instant now);
   bool is_probing(instant now) const;
   std::size_t growth_limit() const;
 
   replica_id self_;
+  duration backlog_, transfer_time_;
+  std::size_t min_bytes_;
   std::vector<replica_id> voters_;
   std::size_t quorum_ = 1;
   std::map<replica_id, writes_executed> progress_;
@@ -67,6 +80,10 @@ class write_window {
   duration cost_{0};            ///< of a write, for this node or for the majority, whichever is slower
   duration min_latency_{0};     ///< since the last pause; the part of a write's time that is no queue
   double bytes_per_second_ = 0; ///< as the last finished write has experienced it
+                                /// A round trip ends when a write finishes that was sent during it.
+  round_trip trip_{.pace = duration::max()};
+  instant trip_began_at_;
+  std::array<round_trip, 2> trips_; ///< the last two
 };
 
 } // namespace troupe::actors

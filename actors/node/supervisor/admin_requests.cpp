@@ -49,7 +49,7 @@ void admin_requests::on_hash(const std::string& member, const state_hash& hash) 
 
 void admin_requests::on_own_removal(std::string_view own_name) {
   for (auto& [ticket, pending] : pending_)
-    if (const auto* const removal = get_if<remove_member>(pending.request.admin))
+    if (const auto* const removal = pending.request.removal())
       pending.has_left = removal->name == own_name;
 }
 
@@ -57,7 +57,7 @@ void admin_requests::poll(instant now, const node_members& members, const std::s
   std::erase_if(pending_, [&](const auto& item) {
     const auto& pending = item.second;
     auto& waiting = *pending.request.caller;
-    if (get_if<remove_member>(pending.request.admin)) {
+    if (pending.request.removal()) {
       if (auto result = finish_removal(pending, now, members))
         waiting.answer(std::move(*result));
     } else if (auto result = finish_comparison(pending, now, members, own_name); result && waiting.claim()) {
@@ -70,7 +70,7 @@ void admin_requests::poll(instant now, const node_members& members, const std::s
 /// The caller may switch the machine off as soon as it is told `ok`, so the quorum must not need it any more.
 std::optional<reply> admin_requests::finish_removal(const pending_request& removal, instant now,
                                                     const node_members& members) {
-  const auto& name = get_if<remove_member>(removal.request.admin)->name;
+  const auto& name = removal.request.removal()->name;
   const auto* const removed = get_if<member_removed>(removal.result);
   if (removal.has_left && !removed) // it may have been replaced, so its name can still be in use
     return reply{outcome::ok, "this node has left the cluster"};

@@ -22,6 +22,16 @@ std::string names_of(const std::vector<replica_id>& ids, const node_view& node) 
       fmt::join(std::views::transform(ids, [&](replica_id id) { return node.name_of(id); }), ", "));
 }
 
+/// The number is rounded up to two digits, and to tens, so that the status does not change with every entry.
+std::string describe_lag(const node_health& health) {
+  const auto entries = std::max<std::uint64_t>(health.commit - std::min(health.commit, health.applied), 1);
+  std::uint64_t step = 10;
+  while (entries > 100 * step)
+    step *= 10;
+  return fmt::format("this node lags behind the log by up to {} entries, so its requests wait",
+                     (entries + step - 1) / step * step);
+}
+
 std::string describe_disagreement(const replies_changed& replies) {
   const auto& range = replies.disagreement;
   if (!range)
@@ -73,6 +83,8 @@ bool status_keeper::update(instant now) {
   for (const auto& former : members.leaving())
     next.members.try_emplace(former.name, status_of(former, node_role::leaving));
   log_reachability(next, now);
+  if (next.phase == node_phase::ready && !std::exchange(has_been_ready_, true))
+    host_.log(log_level::info, "this node is ready");
   return next != std::exchange(status_, next);
 }
 
@@ -143,9 +155,7 @@ std::string status_keeper::describe_health(instant now) {
   std::string problems = track(hang_, hang, now);
   add_problem(problems, is_disk_full ? "the disk is full" : "");
   add_problem(problems, track(hung_disk_, hung_disk, now));
-  add_problem(
-      problems,
-      track(lag_, health.is_lagging ? "this node lags behind the log, so its requests wait" : "", now));
+  add_problem(problems, track(lag_, health.is_lagging ? describe_lag(health) : "", now));
   add_problem(problems, node_.last_snapshot.problem);
   add_problem(problems, track(disagreement_, describe_disagreement(node_.replies), now));
   if (node_.raft.leader != no_replica) // losing the leader does not end this problem

@@ -53,6 +53,7 @@ class status_keeper {
   const host& host_;
   duration max_call_time_;
   node_status status_;
+  bool has_been_ready_ = false;
   std::map<replica_id, member_report> last_reports_;
   logged_problem hang_{"the state machine has returned"}, hung_disk_{"the disk has finished its write"},
       lag_{"this node has caught up"}, link_to_leader_{"this node reaches the leader again"},

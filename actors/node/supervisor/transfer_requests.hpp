@@ -14,7 +14,8 @@ namespace troupe::actors {
 class transfer_requests {
  public:
   void add(const submission& call) {
-    pending_.emplace(call.ticket, pending_transfer{call.caller, call.transferee.value(), call.deadline});
+    pending_.emplace(call.ticket,
+                     pending_transfer{call.caller, std::get<transfer_call>(call.call).to, call.deadline});
   }
   void on_declined(const transfer_declined& response, instant now);
   /// The requests to the leader, or its responses, may have been lost.

@@ -30,6 +30,19 @@ TEST_CASE("disk log: starts empty and recovers all writes after a restart") {
   CHECK_MESSAGE(loss.empty(), loss);
 }
 
+TEST_CASE("disk log: many starts without a snapshot do not add a segment each") {
+  disk_fixture env;
+  for (std::uint64_t start = 1; start <= 100; ++start) {
+    disk_log log(env.disk, test_identity, {.segment_bytes = 64 << 10});
+    CHECK(log.warnings().empty());
+    REQUIRE(log.take_recovered_state().entries.size() == start - 1);
+    persist(log, {raft::hard_state{{start}, {0}}, nullptr, std::nullopt, {make_entry(start, start)}});
+    if (start % 2 == 0)
+      log.mark_clean_shutdown();
+  }
+  CHECK(env.segments() < 20);
+}
+
 TEST_CASE("disk log: a batch takes one write and one sync") {
   disk_fixture env;
   disk_log log(env.disk, test_identity);

@@ -21,7 +21,7 @@ struct forwarder_fixture {
   }
   void submit(std::size_t count = 1, std::size_t bytes = 1) {
     for (; count > 0; --count)
-      subject.submit({.command = {std::string(bytes, 'x')},
+      subject.submit({.call = actors::write_call{{std::string(bytes, 'x')}},
                       .submitted_at = now,
                       .ticket = ++last_ticket,
                       .deadline = now + 10s});
@@ -52,19 +52,19 @@ struct forwarder_fixture {
   instant now{1s};
   log_index commit, applied;
   actors::request_ticket last_ticket = 0;
-  actors::forwarder subject{own, session};
+  actors::forwarder subject{own, session, 10s};
 };
 
 } // namespace
 
 TEST_CASE("forwarder: it sends nothing until its session has replaced the previous one") {
-  actors::forwarder subject(own, session);
+  actors::forwarder subject(own, session, 10s);
   const instant now{1s};
   const auto replaced = [&] {
     const auto due = subject.poll({now});
     return due.requests.empty() ? UINT64_MAX : std::get<open_session>(due.requests.at(0)).replaces.value;
   };
-  subject.submit({.command = {"x"}, .submitted_at = now, .deadline = now + 10s});
+  subject.submit({.call = actors::write_call{{"x"}}, .submitted_at = now, .deadline = now + 10s});
   CHECK(replaced() == UINT64_MAX);
   subject.on_leader(first_leader, {1}, now);
   CHECK(replaced() == 0);
@@ -216,22 +216,41 @@ TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: the window follows the rate of 
   CHECK(count_sent() == expected);
 }
 
-TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it keeps a queue short that has overflowed, but no other") {
-  constexpr auto cost = write_window::max_backlog / write_window::probe_writes;
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: it empties a queue that overflows again, but no other") {
   submit(write_window::probe_writes);
   poll();
-  bool has_overflowed = false;
+  const auto submit_one = [this](bool follows_refusal) {
+    subject.submit({.call = actors::write_call{{"x"}, nullptr, follows_refusal},
+                    .submitted_at = now,
+                    .ticket = ++last_ticket,
+                    .deadline = now + 10s});
+  };
+  bool overflows_again = false;
   SUBCASE("a burst") {}
-  SUBCASE("an overflow") { has_overflowed = true; }
-  subject.submit({.command = {"x"},
-                  .submitted_at = now,
-                  .follows_refusal = has_overflowed,
-                  .ticket = ++last_ticket,
-                  .deadline = now + 10s});
+  SUBCASE("an overload") { overflows_again = true; }
+  submit_one(true);
+  CHECK(poll(1'500ms) == "");
+  submit_one(overflows_again);
+  CHECK(poll() == (overflows_again ? "9:no_effect 10:no_effect" : ""));
+}
+
+TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: no write of a stream is sent after a refused one") {
+  const auto stream = std::make_shared<actors::write_stream>();
+  const auto submit_in_stream = [&] {
+    subject.submit({.call = actors::write_call{{"x"}, stream},
+                    .submitted_at = now,
+                    .ticket = ++last_ticket,
+                    .deadline = now + 10s});
+  };
+  subject.on_conditions({.is_disk_full = true}, now);
+  submit_in_stream();
+  poll();
+  now = now + 900ms;
+  submit_in_stream();
   submit();
-  now = now + 1'500ms;
-  execute(2, cost);
-  CHECK(poll() == (has_overflowed ? "9:no_effect 10:no_effect" : "w9/2 w10/2"));
+  CHECK(poll(100ms) == "1:no_effect");
+  subject.on_conditions({}, now);
+  CHECK(poll() == "w1/0 2:no_effect");
 }
 
 TEST_CASE_FIXTURE(forwarder_fixture, "forwarder: a node with a full disk numbers no write") {

@@ -15,8 +15,7 @@ struct tracker_fixture {
   tracker_fixture() { subject.on_leader(leader, {1}); }
   void submit() {
     ++last_ticket;
-    subject.submit({.command = {std::to_string(last_ticket)},
-                    .is_read = true,
+    subject.submit({.call = actors::read_call{{std::to_string(last_ticket)}},
                     .ticket = last_ticket,
                     .deadline = now + 10s});
   }
@@ -26,7 +25,7 @@ struct tracker_fixture {
     const auto due = subject.poll(now);
     auto text = due.request ? " ask" + std::to_string(due.request->number) : "";
     for (const auto& read : due.reads)
-      text += ' ' + std::string(read.request.command[0]) + '@' + std::to_string(read.index.value);
+      text += ' ' + std::string((*read.request.command())[0]) + '@' + std::to_string(read.index.value);
     return text.erase(0, 1);
   }
   void respond(std::uint64_t number, std::uint64_t index) {

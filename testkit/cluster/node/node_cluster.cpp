@@ -115,6 +115,12 @@ node_status node_cluster::status(replica_id id) const {
   return {node_phase::stopped, "", {}, reason.empty() ? "it is down" : reason};
 }
 
+node_metrics node_cluster::metrics(replica_id id) const {
+  node_metrics stopped;
+  stopped.status = status(id);
+  return node_at(id) ? node_at(id)->metrics() : stopped;
+}
+
 void node_cluster::reset_connections(replica_id id) {
   if (auto& host = sim_.controlled(id); host.is_alive()) {
     host.trace_fault("its connections are reset");

@@ -6,6 +6,7 @@
 
 #include "actors/node/applier/node_state.hpp"
 #include "actors/node/directory/founding.hpp"
+#include "actors/node/metrics.hpp"
 #include "actors/node/submission.hpp"
 #include "testkit/cluster/clients/client_cluster.hpp"
 
@@ -81,6 +82,7 @@ class node_cluster final : public client_cluster, simulated_program {
   void reset_connections(replica_id id);
   void set_call_times(replica_id id, call_times times);
   node_status status(replica_id id) const;
+  node_metrics metrics(replica_id id) const;
   replica_id add_node(replica_id namesake = no_replica);
   state_comparison compare_states(replica_id at);
   loaded_state load_directory(replica_id id);

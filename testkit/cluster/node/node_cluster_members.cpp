@@ -129,12 +129,11 @@ node_cluster::admin_call node_cluster::await(const std::shared_ptr<const admin_c
 std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_removal(replica_id at, replica_id member,
                                                                             call_name call) {
   sim_.at(member, call);
-  return submit_admin(at, {.admin = troupe::remove_member{machines_[member.value].name}}, call);
+  return submit_admin(at, {troupe::remove_member{machines_[member.value].name}}, call);
 }
 
 state_comparison node_cluster::compare_states(replica_id at) {
-  auto [answer, comparison, unused] =
-      await(submit_admin(at, {.admin = troupe::compare_states{}}, "compare_states"));
+  auto [answer, comparison, unused] = await(submit_admin(at, {troupe::compare_states{}}, "compare_states"));
   if (answer->outcome != outcome::ok)
     comparison.problem = std::move(answer->value);
   return comparison;

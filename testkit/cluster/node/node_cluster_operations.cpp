@@ -48,21 +48,21 @@ reply publish_backup(const node_cluster::admin_call& result, disk::new_file& out
 
 actors::submission state_request(state_function function, freshness wanted) {
   check_usage(function != nullptr, "the function is empty", "with_state");
-  return {
-      .is_read = true, .wanted = wanted, .task = std::make_shared<actors::state_task>(std::move(function))};
+  return {actors::task_call{std::make_shared<actors::state_task>(std::move(function)), wanted}};
 }
 
 } // namespace
 
 std::shared_ptr<const node_cluster::admin_call>
 node_cluster::begin_transfer(replica_id at, std::string_view to, call_name call) {
-  return submit_admin(at, {.transferee = std::string(to)}, call);
+  return submit_admin(at, {actors::transfer_call{std::string(to)}}, call);
 }
 
 reply node_cluster::with_state(replica_id at, state_function function, freshness wanted) {
   const auto request = state_request(std::move(function), wanted);
   auto answer = *await(submit_admin(at, request, "with_state")).reply;
-  request.task->function = [](const state_machine&, log_index) {}; // a paused node must not run it later
+  request.as<actors::task_call>()->task->function = [](const state_machine&, log_index) {
+  }; // a paused node must not run it later
   return answer;
 }
 
@@ -78,8 +78,7 @@ node_cluster::begin_stale_read(replica_id at, const command& cmd, reply_callback
   check_usage(!cmd.empty(), "a command must have a name", call);
   check_request_size({{}, cmd}, call);
   if (initial_states_[installed(at)]->is_read(cmd))
-    return submit_admin(at, {.command = cmd, .is_read = true, .wanted = freshness::stale}, call,
-                        std::move(on_reply));
+    return submit_admin(at, {actors::read_call{cmd, freshness::stale}}, call, std::move(on_reply));
   const reply refusal{outcome::no_effect, actors::write_cannot_be_stale};
   call_soon(std::move(on_reply), refusal);
   return std::make_shared<admin_call>(admin_call{refusal});
@@ -95,7 +94,7 @@ std::shared_ptr<const node_cluster::admin_call> node_cluster::begin_backup(repli
   const auto result = std::make_shared<admin_call>();
   const auto task = std::make_shared<actors::state_task>();
   task->backup = std::make_shared<simulated_backup>(sim_, result);
-  submit_admin(at, {.is_read = true, .task = task}, call, nullptr, result);
+  submit_admin(at, {actors::task_call{task}}, call, nullptr, result);
   backups_.push_back({requests_.next_timestamp(now()), machines_[at.value].program, result});
   return result;
 }

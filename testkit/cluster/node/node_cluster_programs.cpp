@@ -65,7 +65,7 @@ bool node_cluster::on_older_program(replica_id id) {
 }
 
 reply node_cluster::snapshot(replica_id at) {
-  return *await(submit_admin(at, {.is_snapshot = true}, "snapshot")).reply;
+  return *await(submit_admin(at, {actors::snapshot_call{}}, "snapshot")).reply;
 }
 
 } // namespace troupe::testkit

@@ -19,7 +19,7 @@ class simulated_application::calls final : public actors::node_calls {
     });
   }
   void remove_member(std::string_view name, completion<> done) override {
-    submit({.admin = troupe::remove_member{std::string(name)}}, done);
+    submit({troupe::remove_member{std::string(name)}}, done);
   }
   void compare_states(completion<state_comparison> done) override {
     const auto result = std::make_shared<node_cluster::admin_call>();
@@ -28,12 +28,11 @@ class simulated_application::calls final : public actors::node_calls {
                                          : state_comparison{.problem = std::move(answer.value)});
     };
     attempt(on_reply, [&] {
-      cluster_.submit_admin(host_.id, {.admin = troupe::compare_states{}}, "compare_states", on_reply,
-                            result);
+      cluster_.submit_admin(host_.id, {troupe::compare_states{}}, "compare_states", on_reply, result);
     });
   }
   void transfer_leadership(std::string_view to, completion<> done) override {
-    submit({.transferee = std::string(to)}, done);
+    submit({actors::transfer_call{std::string(to)}}, done);
   }
   void with_state(state_function function, freshness wanted, completion<> done) override {
     attempt(done, [&] { cluster_.with_state(host_.id, std::move(function), wanted, done); });
@@ -41,9 +40,10 @@ class simulated_application::calls final : public actors::node_calls {
   void backup(const std::filesystem::path& file, completion<> done) override {
     attempt(done, [&] { cluster_.backup(host_.id, file, done); });
   }
-  void snapshot(completion<> done) override { submit({.is_snapshot = true}, done); }
+  void snapshot(completion<> done) override { submit({actors::snapshot_call{}}, done); }
   void watch_status(std::function<bool()> notify) override { watchers_.push_back(std::move(notify)); }
   node_status status() override { return cluster_.status(host_.id); }
+  node_metrics metrics() override { return cluster_.metrics(host_.id); }
 
   void announce_status() {
     std::erase_if(watchers_, [](const auto& notify) { return !notify(); });

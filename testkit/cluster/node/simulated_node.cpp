@@ -15,12 +15,14 @@ class node_cluster::simulated_node::call final : public actors::caller {
   call(simulated_node& node, request_number number) : node_(node), number_(number) {}
   call(simulated_node& node, const actors::submission& request, std::shared_ptr<admin_call> result,
        reply_callback on_reply)
-      : node_(node), command_(request.command), result_(std::move(result)), on_reply_(std::move(on_reply)),
-        is_backup_(request.task && request.task->backup) {}
+      : node_(node), command_(request.command() ? *request.command() : command()), result_(std::move(result)),
+        on_reply_(std::move(on_reply)),
+        is_backup_(request.as<actors::task_call>() && request.as<actors::task_call>()->task->backup) {}
 
   void deliver(reply result) override {
     if (!node_.host_.is_alive() || (is_backup_ && result.outcome == outcome::ok))
       return;
+    node_.meters_->on_answer(kind, result.outcome, node_.now() - submitted_at);
     if (result_) {
       finish(std::move(result));
     } else if (node_.pending_.erase(number_) > 0) {
@@ -43,6 +45,9 @@ class node_cluster::simulated_node::call final : public actors::caller {
     result_->reply = result;
     node_.cluster_.call_soon(std::exchange(on_reply_, nullptr), std::move(result));
   }
+
+  request_metrics node_metrics::*kind = nullptr; ///< see `node_meters::on_answer`
+  instant submitted_at;
 
  private:
   simulated_node& node_;
@@ -84,6 +89,7 @@ actors::node_runtime_setup node_cluster::simulated_node::make_setup() {
           .make_state = cluster_.live_factories_[cluster_.installed(host_.id)],
           .host = actors::with_clock_lag(make_host(), *host_.storage.disk),
           .raft = sim_.next_raft_options(),
+          .meters = meters_,
           .snapshots = cluster_.snapshots_,
           .timeout = cluster_.request_timeout_,
           .max_call_time = cluster_.max_call_time_,
@@ -166,7 +172,8 @@ void node_cluster::simulated_node::schedule(duration delay, std::function<void()
 
 std::string node_cluster::simulated_node::submit(request_number number) {
   const auto& cmd = cluster_.requests_.all[number].command;
-  actors::submission request{cmd, cluster_.is_read_for_its_node(number)};
+  auto request = cluster_.is_read_for_its_node(number) ? actors::submission{actors::read_call{cmd}}
+                                                       : actors::submission{actors::write_call{cmd}};
   auto mid = accept(request, std::make_shared<call>(*this, number));
   pending_.insert(number);
   const trace::context_scope trace_scope(trace::current);
@@ -184,8 +191,10 @@ void node_cluster::simulated_node::submit_admin(actors::submission request,
 }
 
 std::string node_cluster::simulated_node::accept(actors::submission& request, std::shared_ptr<call> from) {
+  if (request.command())
+    from->kind = request.is_read() ? &node_metrics::reads : &node_metrics::writes;
+  from->submitted_at = request.submitted_at = now();
   request.caller = std::move(from);
-  request.submitted_at = now();
   runtime_.accept(request);
   return request.id.mid;
 }
@@ -193,6 +202,13 @@ std::string node_cluster::simulated_node::accept(actors::submission& request, st
 void node_cluster::simulated_node::pass_on(actors::submission request) {
   host_.schedule_after({},
                        [this, due = std::move(request)] { input([this, due] { runtime_.submit({due}); }); });
+}
+
+node_metrics node_cluster::simulated_node::metrics() const {
+  std::size_t pending_bytes = 0;
+  for (const auto number : pending_)
+    pending_bytes += actors::pending_bytes_of(&cluster_.requests_.all[number].command);
+  return meters_->read(status_, pending_bytes);
 }
 
 /// The callback runs outside the actors, so that it may use the cluster.

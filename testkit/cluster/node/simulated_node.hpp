@@ -25,6 +25,7 @@ class node_cluster::simulated_node final : public simulated_process, actors::nod
   /// Submits what is no command. The result is set when it completes, or when the node crashes.
   void submit_admin(actors::submission request, std::shared_ptr<admin_call> result, reply_callback on_reply);
   const node_status& status() const { return status_; }
+  node_metrics metrics() const;
   void reset_connections();
   /// Makes the open connections discard what this node sends, or what it is sent.
   void silence_connections(bool inbound);
@@ -65,6 +66,7 @@ class node_cluster::simulated_node final : public simulated_process, actors::nod
   node_status status_;
   std::optional<node_status> announced_; ///< without indexes
   bool has_unannounced_status_ = false;
+  std::shared_ptr<actors::node_meters> meters_ = std::make_shared<actors::node_meters>();
   mutable actors::node_runtime runtime_;
 };
 

@@ -156,6 +156,8 @@ actors::room_level virtual_log::room() {
   return node_.is_alive() && log_ ? log_->room() : actors::room_level::ample;
 }
 
+std::uint64_t virtual_log::used_bytes() { return node_.is_alive() && log_ ? log_->used_bytes() : 0; }
+
 void virtual_log::keep_snapshot_room(bool is_kept) {
   if (log_)
     log_->keep_snapshot_room(is_kept);

@@ -27,6 +27,7 @@ class virtual_log final : public actors::storage {
   actors::storage_space space() override;
   bool is_stalled() override;
   actors::room_level room() override;
+  std::uint64_t used_bytes() override;
   void keep_snapshot_room(bool is_kept) override;
   void keep_catch_up_room(bool is_kept) override;
 

@@ -1,0 +1,97 @@
+// How `submit_stream` keeps to the cluster's pace.
+
+#include "actors/node/process/node_process.hpp"
+#include "actors/node/router/write_window.hpp"
+
+namespace troupe {
+
+namespace {
+
+/// The writes of a stream that have not been answered.
+class pending_writes {
+ public:
+  pending_writes(duration timeout, const std::function<void(reply)>& on_reply)
+      : period_(std::min<duration>(timeout / 10, std::chrono::seconds(1))), on_reply_(on_reply) {}
+
+  const stream_result& result() const { return result_; }
+  bool has_failed() const { return has_failed_; }
+  bool is_empty() const { return replies_.empty(); }
+  /// It allows as many as the cluster has lately answered in one period, so none waits much longer than that.
+  bool is_full() const {
+    return replies_.size() >
+           std::min(std::max(answered_, answered_before_), 2 * actors::write_window::max_writes);
+  }
+  bool is_first_ready() const { return !is_empty() && is_ready(replies_.front()); }
+
+  /// The router cannot know of a write that the node has refused at once, so no later one may be submitted.
+  void add(std::future<reply> answer) {
+    const bool may_be_refused = is_ready(answer);
+    replies_.push_back(std::move(answer));
+    if (may_be_refused)
+      finish();
+  }
+  void finish() {
+    while (!is_empty())
+      await_first();
+  }
+  void await_first() {
+    auto answer = replies_.front().get();
+    replies_.pop_front();
+    if (const auto now = std::chrono::steady_clock::now(); now >= period_began_at_ + period_) {
+      answered_before_ = std::exchange(answered_, 0);
+      period_began_at_ = now;
+    }
+    ++answered_;
+    count(answer);
+    if (on_reply_)
+      on_reply_(std::move(answer));
+  }
+
+ private:
+  static bool is_ready(const std::future<reply>& answer) {
+    return answer.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+  }
+  /// A write that is `ok` shows that the unknown ones before it were executed too.
+  void count(const reply& answer) {
+    if (answer.outcome == outcome::ok) {
+      result_.executed += std::exchange(result_.unknown, 0) + 1;
+      return;
+    }
+    result_.unknown += answer.outcome == outcome::unknown ? 1 : 0;
+    if (!std::exchange(has_failed_, true))
+      result_.problem = answer.value;
+  }
+
+  duration period_;
+  const std::function<void(reply)>& on_reply_;
+  std::deque<std::future<reply>> replies_;
+  std::chrono::steady_clock::time_point period_began_at_ = std::chrono::steady_clock::now();
+  std::size_t answered_ = 0, answered_before_ = 0; ///< in this period, and in the last
+  stream_result result_;
+  bool has_failed_ = false;
+};
+
+} // namespace
+
+/// Half of `max_pending_bytes` is left to the other callers.
+stream_result node::process::run_stream(std::move_only_function<std::optional<command>()>& next,
+                                        const std::function<void(reply)>& on_reply) {
+  const auto stream = std::make_shared<actors::write_stream>();
+  pending_writes pending(options_.timeout, on_reply);
+  for (std::size_t taken = 0; !pending.has_failed(); ++taken) {
+    auto cmd = next();
+    if (!cmd) {
+      pending.finish();
+      return pending.result().executed == taken ? stream_result{taken} : pending.result();
+    }
+    const auto bytes = actors::pending_bytes_of(&*cmd);
+    while (pending.is_first_ready() || pending.is_full() ||
+           (!pending.is_empty() && pending_bytes_ + bytes > options_.max_pending_bytes / 2))
+      pending.await_first();
+    pending.add(submit_in_stream({std::move(*cmd), stream}));
+  }
+  pending.finish();
+  return pending.result();
+}
+
+} // namespace troupe
