@@ -23,8 +23,9 @@ bool is_fatal(const actors::sync_result& result) { return !result.error.empty() 
 
 } // namespace
 
-background_storage::background_storage(disk_log& log, std::function<void()> wake, sync_mode mode)
-    : log_(log), wake_(std::move(wake)), mode_(mode) {
+background_storage::background_storage(disk_log& log, std::function<void()> wake, sync_mode mode,
+                                       std::size_t max_quick_bytes)
+    : log_(log), wake_(std::move(wake)), mode_(mode), max_quick_bytes_(max_quick_bytes) {
   worker_ = std::thread([this] { run_worker(); });
   try {
     stager_ = std::thread([this] { run_stager(); });
@@ -87,8 +88,7 @@ void background_storage::run_beside_batches(std::function<void()> job) {
 }
 
 bool background_storage::should_be_quick(const batch& pending) const {
-  constexpr std::size_t max_bytes = 4 << 10; // with 50 clients, larger limits were up to 12 % slower
-  return was_quick_ && pending.records.size() <= max_bytes && pending.snapshots.empty() &&
+  return was_quick_ && pending.records.size() <= max_quick_bytes_ && pending.snapshots.empty() &&
          pending.received_parts.empty();
 }
 
@@ -108,7 +108,7 @@ void background_storage::run_quick_sync(const blocking_runner& run_blocking) {
   lock.lock();
   is_writing_ = false;
   result_ = std::move(result);
-  if (log_.has_compacted_segment() || !pending_jobs_.empty())
+  if (log_.has_compacted_segment() || !pending_jobs_.empty() || (marker_due_at_ && !is_marker_awaited_))
     work_available_.notify_one();
   lock.unlock();
   deliver_result();
@@ -120,8 +120,11 @@ actors::sync_result background_storage::write(batch pending) {
   const bool has_records = !pending.records.empty();
   auto result = catch_io_error([&] { return log_.try_write_batch(pending); });
   const std::lock_guard lock(mutex_);
+  const auto ended_at = std::chrono::steady_clock::now();
   if (has_records)
-    was_quick_ = std::chrono::steady_clock::now() - started_at < max_quick_sync;
+    was_quick_ = ended_at - started_at < max_quick_sync;
+  if (has_records && log_.has_due_marker())
+    marker_due_at_ = ended_at + marker_delay;
   if (result.is_full)
     stalled_batch_ = std::move(pending);
   return result;
@@ -144,35 +147,54 @@ void background_storage::deliver_result() {
   callback(result);
 }
 
+void background_storage::await_work(std::unique_lock<std::mutex>& lock) {
+  for (;;) {
+    is_marker_awaited_ = marker_due_at_ && std::chrono::steady_clock::now() < *marker_due_at_;
+    const bool is_marker_due = marker_due_at_ && !is_marker_awaited_;
+    if (!is_writing_ && (pending_batch_ || !pending_jobs_.empty() || stopping_ || is_marker_due ||
+                         log_.has_compacted_segment()))
+      return;
+    if (is_marker_awaited_)
+      work_available_.wait_until(lock, auto(*marker_due_at_));
+    else
+      work_available_.wait(lock);
+  }
+}
+
 void background_storage::run_worker() {
   std::unique_lock lock(mutex_);
   for (bool ok = true; ok;) {
-    work_available_.wait(lock, [this] {
-      return !is_writing_ &&
-             (pending_batch_ || !pending_jobs_.empty() || stopping_ || log_.has_compacted_segment());
-    });
+    await_work(lock);
     auto pending = std::exchange(pending_batch_, std::nullopt);
     const auto jobs = std::exchange(pending_jobs_, {});
-    if (!pending && jobs.empty() && stopping_) // what was submitted before stop() is still written
+    const bool writes_marker = marker_due_at_ && (stopping_ || !is_marker_awaited_);
+    if (!pending && jobs.empty() && !writes_marker &&
+        stopping_) // what was submitted before stop() is still written
       return;
+    if (writes_marker)
+      marker_due_at_.reset();
     is_writing_ = true;
     lock.unlock();
-    for (const auto& job : jobs)
-      job();
-    if (pending) {
-      auto result = write(std::move(*pending));
-      ok = !is_fatal(result);
-      post_result(std::move(result));
-    }
-    if (log_.has_compacted_segment()) { // even if a batch is waiting: under load, one always is
+    const auto do_upkeep = [&](void (disk_log::*step)()) {
       auto result = catch_io_error([&] {
-        log_.remove_compacted_segment();
+        (log_.*step)();
         return actors::sync_result{};
       });
       ok = !is_fatal(result);
       if (!ok)
         post_result(std::move(result));
+    };
+    if (writes_marker)
+      do_upkeep(&disk_log::write_due_marker);
+    for (const auto& job : jobs)
+      job();
+    if (pending && ok) {
+      auto result = write(std::move(*pending));
+      ok = !is_fatal(result);
+      post_result(std::move(result));
     }
+    if (log_.has_compacted_segment()) // even if a batch is waiting: under load, one always is
+      do_upkeep(&disk_log::remove_compacted_segment);
     lock.lock();
     is_writing_ = false;
   }

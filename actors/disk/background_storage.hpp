@@ -25,11 +25,16 @@ class background_storage : public actors::storage {
   using blocking_runner = std::function<void(const std::function<void()>&)>;
   /// A batch should be quick if it is small, and the last one took less than this.
   static constexpr std::chrono::milliseconds max_quick_sync{1};
+  /// With a server's 50 clients, larger limits on a quick batch were up to 12 % slower.
+  static constexpr std::size_t default_max_quick_bytes = 4 << 10;
+  /// The worker writes a marker that the log has deferred once no batch has followed for this long.
+  static constexpr std::chrono::milliseconds marker_delay{5};
 
   /// @param log   must outlive this object, which uses it exclusively
   /// @param wake  called on the worker thread when a result is ready; the owner must then call
   ///   `deliver_result` on its own thread
-  background_storage(disk_log& log, std::function<void()> wake, sync_mode mode = sync_mode::worker);
+  background_storage(disk_log& log, std::function<void()> wake, sync_mode mode = sync_mode::worker,
+                     std::size_t max_quick_bytes = default_max_quick_bytes);
   ~background_storage() override { std::ignore = stop(); }
   background_storage(const background_storage&) = delete;
   background_storage& operator=(const background_storage&) = delete;
@@ -67,6 +72,7 @@ class background_storage : public actors::storage {
   batch next_batch();
   bool should_be_quick(const batch& pending) const;
   actors::sync_result write(batch pending);
+  void await_work(std::unique_lock<std::mutex>& lock);
   void run_worker();
   void run_stager();
   void post_result(actors::sync_result result);
@@ -84,8 +90,11 @@ class background_storage : public actors::storage {
   sync_callback on_done_; ///< from the last sync(); also receives later errors in removing segments
   std::deque<std::pair<raft::snapshot_part, sync_callback>> pending_parts_;
   sync_mode mode_;
-  bool was_quick_ = true;   ///< the last batch that had records
-  bool is_writing_ = false; ///< the worker or `run_quick_sync` uses the log's files
+  std::size_t max_quick_bytes_;
+  std::optional<std::chrono::steady_clock::time_point> marker_due_at_;
+  bool is_marker_awaited_ = false; ///< the worker will wake by itself
+  bool was_quick_ = true;          ///< the last batch that had records
+  bool is_writing_ = false;        ///< the worker or `run_quick_sync` uses the log's files
   bool stopping_ = false;
   std::thread worker_, stager_;
 };

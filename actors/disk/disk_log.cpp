@@ -391,6 +391,8 @@ void disk_log::append(const batch& pending) {
   // Roll over instead of growing the file: recover.cpp treats growth as damage.
   const auto batch_bytes = batch_record_bytes + records.size();
   if (offset_ + batch_bytes + batch_record_bytes > segments_.back().file_bytes) {
+    if (is_marker_due_)
+      mark_durable();
     files_.sync(segments_.back().name); // only the last segment may have a torn marker
     // Waiting helps only if there are committed entries that a further snapshot can replace.
     const auto covered =
@@ -399,8 +401,8 @@ void disk_log::append(const batch& pending) {
                   pending.has_data && pending.commit > covered);
   }
   const auto& name = segments_.back().name;
-  // Copying a small batch saves a system call. A large one must not be in memory twice.
-  constexpr std::size_t max_copied_bytes = 4 << 20;
+  // Copying a small batch saves a system call. For a large one, the copy costs more.
+  constexpr std::size_t max_copied_bytes = 128 << 10;
   const bool is_copied = records.size() <= max_copied_bytes;
   std::string bytes;
   bytes.reserve(is_copied ? batch_bytes : batch_record_bytes);
@@ -416,7 +418,9 @@ void disk_log::append(const batch& pending) {
   torn_bytes_ = 0;
   index_->add(segments_.back().number, offset_ + batch_record_bytes, pending.entries);
   offset_ += batch_bytes;
-  mark_durable();
+  is_marker_due_ = true;
+  if (!options_.defers_markers)
+    mark_durable();
 }
 
 /// Zeroes the tail but keeps the length: recovery treats a short last segment as damaged.
@@ -625,10 +629,21 @@ void disk_log::begin_segment(std::uint64_t number, std::size_t batch_bytes, std:
 /// Writes the next batch's header in advance, without a sync. It proves that the preceding data was durable,
 /// so that damage there is not mistaken for a torn write.
 void disk_log::mark_durable() {
+  is_marker_due_ = false;
   std::string marker;
   write_record(batch_record{segments_.back().key, offset_}, marker);
   if (!try_if_room([&] { files_.write(segments_.back().name, offset_, marker); }))
     torn_bytes_ = marker.size();
+}
+
+void disk_log::write_due_marker() {
+  if (!has_due_marker() || torn_bytes_ > 0) { // a torn batch begins with the same header
+    is_marker_due_ = false;
+    return;
+  }
+  failed_ = true; // cleared on success
+  mark_durable();
+  failed_ = false;
 }
 
 /// Removes the oldest and syncs, so that a crash cannot leave a gap.

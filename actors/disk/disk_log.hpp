@@ -21,6 +21,9 @@ struct log_options {
   std::size_t snapshot_sync_bytes = std::size_t{2} << 20U;
   /// See `recover`.
   std::size_t max_recovered_bytes = std::size_t{8} << 20U;
+  /// Leaves the marker behind a batch to `write_due_marker`, unless the next batch comes first and replaces
+  /// it.
+  bool defers_markers = false;
 };
 
 /// The writes applied since the last take_batch(). They share one sync.
@@ -87,6 +90,10 @@ class disk_log {
   /// Precondition: has_compacted_segment().
   /// @throws disk_error, after which all further writes fail
   void remove_compacted_segment();
+  /// See `log_options::defers_markers`.
+  bool has_due_marker() const { return is_marker_due_ && !failed_; }
+  /// @throws disk_error, after which all further writes fail
+  void write_due_marker();
   /// Records where the log ends, so that a later loss of its tail is not mistaken for a crash.
   /// @throws disk_error
   void mark_clean_shutdown();
@@ -186,6 +193,7 @@ class disk_log {
   snapshot_stager local_stager_{files_, "local", options_.snapshot_sync_bytes};
   snapshot_stager received_stager_{files_, "received", options_.snapshot_sync_bytes};
   snapshot_stager copied_stager_{files_, "copied", options_.snapshot_sync_bytes};
+  bool is_marker_due_ = false;
   bool failed_ = false;
   bool is_removal_postponed_ = false; ///< until the next batch, because even a removal needed space
   std::size_t syncs_ = 0;

@@ -2,7 +2,8 @@
 
   cpu        CPU time of all three processes for each write, with 1, 16 and 64 in flight. It takes turns with
              troupe-server's INCR, NuRaft's raft_bench, libraft and the baseline, if their options are given
-  rate       writes per second, for several numbers in flight and sizes. It takes turns with libraft and the baseline
+  rate       writes per second, for several numbers in flight and sizes. It takes turns with libraft, the baseline,
+             and for a lone write with lone_floor.c
   interfaces the same through callbacks, futures and an actor, at the leader and at a follower, and with TLS
   programs   writes per second if each member has its own build, against the rate with one build
   read       the median time of a lone read, at the leader and at a follower. It takes turns with the baseline
@@ -130,11 +131,15 @@ def nuraft_cpu(program, parent, in_flight):
                 return sample(leader + followers, count_writes)
 
 
-def build_libraft_counter(beside):
-    program = pathlib.Path(beside).with_name("libraft_counter")
-    if subprocess.run(["cc", "-O2", pathlib.Path(__file__).with_name("libraft_counter.c"), "-o", program, "-lraft", "-luv"], check=False).returncode:
-        raise Failure("cannot build the counter on libraft")
+def build_c_program(name, beside, *libraries):
+    program = pathlib.Path(beside).with_name(name)
+    if subprocess.run(["cc", "-O2", pathlib.Path(__file__).with_name(f"{name}.c"), "-o", program, *libraries], check=False).returncode:
+        raise Failure(f"cannot build {name}")
     return program
+
+
+def build_libraft_counter(beside):
+    return build_c_program("libraft_counter", beside, "-lraft", "-luv")
 
 
 def cpu(options):
@@ -167,15 +172,22 @@ def rate(options):
     loads = (1, 256), (16, 256), (64, 256), (1024, 256), (64, 16 << 10), (4, 1 << 20)
     subjects = {"node": options.program, "baseline": options.baseline, "libraft": options.libraft and build_libraft_counter(options.program)}
     rates = {name: {load: [] for load in loads} for name, program in subjects.items() if program}
-    for _, load, name in itertools.product(range(options.rounds), loads, rates):
-        with tally_cluster(subjects[name], options.disk) as nodes:
-            rates[name][load].append(write_rate(await_leader(nodes), *load, options.seconds))
+    floor, floors = build_c_program("lone_floor", options.program, "-pthread"), []
+    with contextlib.ExitStack() as stack:  # the disk's speed drifts, so the subjects take turns without a restart
+        clusters = {name: stack.enter_context(tally_cluster(subjects[name], options.disk, port=PORT + 3 * n)) for n, name in enumerate(rates)}
+        for load, _ in itertools.product(loads, range(options.rounds)):
+            for name, nodes in clusters.items():
+                rates[name][load].append(write_rate(await_leader(nodes), *load, options.seconds))
+            if load == loads[0]:
+                floors.append(float(subprocess.check_output([floor, options.disk, str(int(options.seconds * rates["node"][load][-1]))])))
     print("| in flight x bytes |", " | ".join(f"{in_flight} x {size}" for in_flight, size in loads), "|\n|---|" + "--:|" * len(loads))
     for name, own in rates.items():
         print(f"| {name}, writes per second |", " | ".join(f"{statistics.median(own[load]):.0f}" for load in loads), "|")
         if name != "node":
             ratios = (statistics.median(ours / theirs for ours, theirs in zip(rates["node"][load], own[load])) for load in loads)
             print(f"| node / {name} |", " | ".join(f"{ratio:.2f}" for ratio in ratios), "|")
+    share = statistics.median(ours / least for ours, least in zip(rates["node"][loads[0]], floors))
+    print(f"\nThe floor of a lone write is {statistics.median(floors):.0f} per second, and the node has {share:.2f} of that.")
 
 
 def interfaces(options):

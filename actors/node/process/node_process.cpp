@@ -28,6 +28,9 @@ constexpr std::chrono::milliseconds shortage_memory{1'500};
 /// How often the node looks at its certificates, and at the problems that pass without an event.
 constexpr std::chrono::seconds upkeep_interval{1};
 
+/// Raft's thread syncs a batch of up to this size itself. It has less other work than that of a server.
+constexpr std::size_t max_quick_batch_bytes = 64 << 10;
+
 std::uint64_t random_number() {
   std::random_device device;
   return std::uniform_int_distribution<std::uint64_t>(1)(device);
@@ -110,11 +113,12 @@ void node::process::fail(const std::string& reason) {
 }
 
 actors::storage& node::process::open_log(const disk::log_identity& identity) {
-  for (const auto& warning : parts_->log.emplace(*parts_->files, identity).warnings())
+  for (const auto& warning :
+       parts_->log.emplace(*parts_->files, identity, disk::log_options{.defers_markers = true}).warnings())
     log(log_level::warning, warning);
   auto& storage = parts_->storage.emplace(
       *parts_->log, [this] { parts_->storage->deliver_result(); },
-      disk::background_storage::sync_mode::adaptive);
+      disk::background_storage::sync_mode::adaptive, max_quick_batch_bytes);
   parts_->monitor.emplace(data_path_, storage, [this](const std::string& damage) { on_damage(damage); });
   return storage;
 }

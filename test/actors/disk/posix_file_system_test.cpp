@@ -3,6 +3,7 @@
 #include "actors/disk/background_storage.hpp"
 #include "actors/disk/posix_file_system.hpp"
 #include "test/actors/disk/disk_support.hpp"
+#include "test/support/process.hpp"
 #include "test/support/temp_directory.hpp"
 
 #include <chrono>
@@ -166,6 +167,40 @@ TEST_CASE("background storage: the caller writes a small batch, and the worker a
   posix_file_system files(directory / "data", posix_file_system::access::exclusive);
   disk::disk_log reopened(files, test_identity);
   CHECK(reopened.take_recovered_state().entries.size() == 10'001);
+}
+
+TEST_CASE("background storage: a deferred marker is written after the result, by itself or at the stop") {
+  const temp_directory directory;
+  posix_file_system files(directory / "data", posix_file_system::access::exclusive);
+  disk::disk_log log(files, test_identity, {.segment_bytes = 64 << 10, .defers_markers = true});
+  const auto written_bytes = [&] { return files.read(disk::segment_name(1)).find_last_not_of('\0'); };
+  const auto write = [](auto& target, std::uint64_t index) {
+    target.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(index, 1)}});
+  };
+  write(log, 1);
+  log.write_batch(log.take_batch());
+  const auto without_marker = written_bytes();
+  REQUIRE(log.has_due_marker());
+  log.write_due_marker();
+  CHECK(written_bytes() > without_marker);
+
+  completion_signal done;
+  disk::background_storage storage(
+      log, [&done] { done.notify(); }, disk::background_storage::sync_mode::adaptive);
+  std::size_t at_result = 0;
+  write(storage, 2);
+  CHECK_FALSE(storage.sync([](const actors::sync_result&) {}));
+  storage.run_quick_sync([&](const std::function<void()>& call) {
+    call();
+    at_result = written_bytes();
+  });
+  SUBCASE("by itself") {
+    CHECK(eventually([&] { return written_bytes() > at_result; }));
+  }
+  SUBCASE("at the stop") {}
+  CHECK(storage.stop().has_value());
+  CHECK(written_bytes() > at_result);
+  CHECK_FALSE(log.has_due_marker());
 }
 
 TEST_CASE("background storage: a job runs on the worker before the next batch, also at the stop") {
