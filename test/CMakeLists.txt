@@ -202,6 +202,8 @@ if(TARGET troupe_node)
   add_executable(bench_library bench/library.cpp)
   target_link_libraries(bench_library PRIVATE troupe_testkit troupe_node troupe_options)
   target_compile_options(bench_library PRIVATE $<$<CONFIG:Release>:-O1>)
+  add_executable(bench_node_calls EXCLUDE_FROM_ALL bench/node_calls.cpp)
+  target_link_libraries(bench_node_calls PRIVATE troupe_node troupe_options)
   foreach(store string_store typed_store) # for scripts/bench typed, which times the compilation of each
     add_executable(bench_${store} EXCLUDE_FROM_ALL bench/typed/${store}.cpp bench/typed/driver.cpp)
     target_link_libraries(bench_${store} PRIVATE troupe_node troupe_options)

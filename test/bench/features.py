@@ -41,11 +41,13 @@ def scenarios(programs):
         "the course's scenarios": run(programs / "troupe-sim", "--seed", 1, "--runs", runs)[0]})
 
 
+def reported_times(*command):
+    lines = run(*command)[1].splitlines()
+    return {name: float(seconds) for name, seconds in (line.split("\t") for line in lines)}
+
+
 def library(programs, kind, usual, unit):
-    def measure(size):
-        lines = run(programs / "bench_library", kind, size)[1].splitlines()
-        return {name: float(seconds) for name, seconds in (line.split("\t") for line in lines)}
-    table(usual, unit, measure)
+    table(usual, unit, lambda size: reported_times(programs / "bench_library", kind, size))
 
 
 def cluster(programs):
@@ -126,6 +128,10 @@ def node(programs):
     library(programs, "node", 10, "MB")
 
 
+def calls(programs):
+    table(10_000, "values", lambda size: reported_times(programs / "bench_node_calls", size))
+
+
 def traces(programs):
     subprocess.run([sys.executable, ROOT / "test/bench/trace_tools.py", programs, "20000", "200000"], check=True)
 
@@ -135,7 +141,7 @@ def viewer(programs):
 
 
 def main():
-    parts = {part.__name__: part for part in (scenarios, cluster, chaos, diagnosis, histories, node, traces, viewer)}
+    parts = {part.__name__: part for part in (scenarios, cluster, chaos, diagnosis, histories, node, calls, traces, viewer)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", type=lambda name: pathlib.Path(name).resolve())
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(parts)}; by default all")

@@ -1,12 +1,14 @@
-"""Checks what three nodes do under more load than they can serve, with default options. Use an idle machine.
+"""Checks what three nodes do under more load than they can serve. Use an idle machine.
 
-The state has 30 MB, and each disk has the size that the documentation asks for. scripts/bench starts this in
+The options are the default ones, except for the loads that name a timeout. The state has 30 MB, or with such a timeout
+nearly nothing. Each disk has the size that the documentation asks for. scripts/bench starts this in
 namespaces of its own.
 """
 
 import argparse
 import pathlib
 import shutil
+import signal
 import sys
 import tempfile
 import time
@@ -19,6 +21,7 @@ DISK_MIB = 150
 APPLY_MS = 20
 CAPACITY = 1000 // APPLY_MS
 HOUR_MS = 3_600_000
+TIMEOUTS_MS = {"twice_in_300_ms": 300, "tenfold_in_300_ms": 300, "twice_in_1_s": 1000, "tenfold_in_1_s": 1000}
 
 
 def time_write(node):
@@ -29,11 +32,11 @@ def time_write(node):
 class Loads:
     """Each public method is one load. It returns whether the targets were met, and a report."""
 
-    def __init__(self, nodes, seconds):
+    def __init__(self, nodes, seconds, state_bytes):
         self._nodes, self._seconds = nodes, seconds
         self._leader = await_leader(nodes)
         self._loaded, self._other = (node for node in nodes if node is not self._leader)
-        self._leader.ask(f"GROW {STATE_BYTES}")
+        self._leader.ask(f"GROW {state_bytes}")
         await_writes(nodes)
 
     def _slow_down(self, loaded_ms=APPLY_MS):
@@ -64,6 +67,42 @@ class Loads:
     def tenfold(self):
         self._slow_down()
         return self._offer(10, 2_000, self._other)
+
+    def twice_in_1_s(self):
+        self._slow_down()
+        return self._offer(2, 2_000, self._other)
+
+    twice_in_300_ms = twice_in_1_s
+    tenfold_in_300_ms = tenfold_in_1_s = tenfold
+
+    def _count_outcomes(self, seconds):
+        before = self._loaded.ask("outcomes").split()
+        time.sleep(seconds)
+        return [int(now) - int(earlier) for now, earlier in zip(self._loaded.ask("outcomes").split(), before)]
+
+    def callers_after_burst(self):
+        self._slow_down()
+        self._loaded.ask(f"callers {5 * CAPACITY // 2}")
+        failed_before = sum(self._count_outcomes(5)[1:])
+        self._loaded.ask(f"burst {30 * CAPACITY} 1")
+        wait_for(lambda: self._loaded.ask("pending").startswith("0"), "the burst")
+        time.sleep(5)
+        ok, *failed = self._count_outcomes(10)
+        self._loaded.ask("rest")
+        return failed_before + sum(failed) == 0, f"waiting callers had {failed_before} failures before it, and {sum(failed)} in {ok} writes after it"
+
+    def member_away(self):
+        self._slow_down()
+        self._loaded.ask(f"callers {CAPACITY // 2}")
+        self._other.process.send_signal(signal.SIGSTOP)
+        time.sleep(20)
+        self._other.process.send_signal(signal.SIGCONT)
+        began, ok = time.monotonic(), 0
+        while time.monotonic() < began + 20 or (self._other.ask("status").split()[2:] and time.monotonic() < began + 240):
+            ok += self._count_outcomes(1)[0]
+        took, wait = time.monotonic() - began, time_write(self._other)
+        self._loaded.ask("rest")
+        return wait < 5, f"after 20 s away, its status was clear in {took:.0f} s, and a write there took {wait:.1f} s; meanwhile {ok / took / CAPACITY:.0%} of the capacity"
 
     def twice_at_fast_node(self):
         self._slow_down(APPLY_MS // 2)
@@ -97,8 +136,8 @@ def run_load(program, work, name, seconds):
             shutil.rmtree(work / node.name / "data", ignore_errors=True)
             shell(f"mount -o remount,size={DISK_MIB}m {node.name}", work)
             node.prefix = ["ip", "netns", "exec", node.name]
-            node.start()
-        is_met, report = getattr(Loads(nodes, seconds), name)()
+            node.start(timeout=TIMEOUTS_MS.get(name, 10_000))
+        is_met, report = getattr(Loads(nodes, seconds, 0 if name in TIMEOUTS_MS else STATE_BYTES), name)()
         wait_for(lambda: all(len(node.ask("status").split()) == 2 for node in nodes), "the statuses to clear")
         if (comparison := nodes[0].ask("compare")) != "agree":
             raise Failure(comparison)

@@ -19,6 +19,8 @@
 //       the seconds, and the longest wait in seconds
 //   load FILE
 //       starts to write and read until `rest`, and records each call and each reply in the file
+// callers COUNT
+//       so many callers write, each again after its reply, until `rest`
 //   burst COUNT BYTES
 //       submits that many writes of that size at once, and does not wait for them
 //   offer PER_SECOND BYTES
@@ -34,7 +36,7 @@
 //   anything else
 //       submits it as a command; the outcome, and the reply with ";" for a newline
 //
-// The variable TALLY_buffer sets `trace_buffer_bytes`.
+// The variable TALLY_buffer sets `trace_buffer_bytes`, and TALLY_timeout the `timeout` in milliseconds.
 
 #include "actors/node/node.hpp"
 #include "test/node/tally.hpp"
@@ -128,12 +130,18 @@ class driver {
           std::bind_front(&driver::offer, this, std::stoll(words.at(1)), padded_write(words.at(2))));
       return "ok";
     }
+    if (words[0] == "callers") {
+      are_callers_on_ = true;
+      for (auto count = std::stoull(words.at(1)); count > 0; --count)
+        write_again();
+      return "ok";
+    }
     if (words[0] == "trouble" || words[0] == "burst" || words[0] == "flood") {
       cause_trouble(words);
       return "ok";
     }
     if (words[0] == "load" || words[0] == "rest") {
-      is_retrying_ = false;
+      is_retrying_ = are_callers_on_ = false;
       // Opens the file before it answers, because the next fault may take the descriptors away.
       load_ = words[0] == "load"
                   ? std::jthread(std::bind_front(&driver::load, this, open_history(words.at(1))))
@@ -205,6 +213,14 @@ class driver {
     });
   }
 
+  void write_again() {
+    node_.submit({"GROW", "0"}, [this](const reply& result) {
+      ++outcomes_.at(static_cast<std::size_t>(result.outcome));
+      if (are_callers_on_)
+        write_again();
+    });
+  }
+
   std::string run(const std::vector<std::string>& words) {
     const auto kind = words.size() > 3 ? words[3] : "0";
     run_plan plan{std::stoull(words.at(1)), std::stoull(words.at(2)), [] { return command{"TOTAL"}; }};
@@ -246,7 +262,7 @@ class driver {
   std::uint64_t last_number_ = 0;
   std::atomic<std::uint64_t> pending_ = 0;
   std::array<std::atomic<std::uint64_t>, 3> outcomes_{};
-  std::atomic<bool> is_retrying_ = false;
+  std::atomic<bool> is_retrying_ = false, are_callers_on_ = false;
   node node_;
   std::jthread load_;
 };
@@ -272,6 +288,8 @@ int serve(const std::vector<std::string>& arguments) {
   });
   if (const char* const bytes = std::getenv("TALLY_buffer"))
     options.trace_buffer_bytes = std::stoull(bytes);
+  if (const char* const timeout = std::getenv("TALLY_timeout"))
+    options.timeout = std::stoll(timeout) * 1ms;
   driver self(options);
   for (std::string line; std::getline(std::cin, line);) {
     std::istringstream in(line);
