@@ -46,7 +46,7 @@ class any_storage {
 
   /// Call after the last write, and before the actors are destroyed.
   void stop(const actors::host& host) {
-    if (const auto error = disk_ ? disk_->stop() : std::string(); !error.empty())
+    if (const auto error = disk_ ? disk_->stop().error_or("") : std::string(); !error.empty())
       host.fatal("storage failure: " + error);
   }
 

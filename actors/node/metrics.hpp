@@ -16,7 +16,8 @@ struct request_metrics {
 /// sampled five times per second.
 struct node_metrics {
   node_status status;
-  /// A command that is refused before `is_read` has answered counts as a write.
+  /// A command that is refused before `is_read` has answered counts as a write. One that a typed
+  /// state machine refuses for its version counts as `ok`.
   request_metrics writes, reads;
   histogram apply_time;            ///< of each write that this node has executed, for any node
   histogram sync_time;             ///< of each batch that it has written to its log
@@ -26,9 +27,10 @@ struct node_metrics {
   std::uint64_t snapshots_received = 0; ///< from a leader, because this node had fallen too far behind
   std::uint64_t elections = 0;          ///< the leaders that it has known after its first
 
-  /// How many committed entries a member had yet to apply when it last reported.
+  /// How many committed entries a member had yet to apply when it last reported. 0 if it has not reported.
   std::uint64_t lag_of(const member_status& member) const {
-    return status.commit_index - std::min(status.commit_index, member.applied_index);
+    return member.version == 0 ? 0
+                               : status.commit_index - std::min(status.commit_index, member.applied_index);
   }
 };
 

@@ -89,9 +89,9 @@ node_status node::status() const { return process_->status(); }
 
 node_metrics node::metrics() const { return process_->metrics(); }
 
-stream_result node::run_stream(std::move_only_function<std::optional<command>()> next,
-                               const std::function<void(reply)>& on_reply) {
-  return process_->run_stream(next, on_reply);
+stream_result node::run_stream(command_source next, const std::function<void(reply)>& on_reply,
+                               const stream_check& check) {
+  return process_->run_stream(next, on_reply, check);
 }
 
 std::function<void(command, std::move_only_function<void(reply)>)> node::submitter() const {

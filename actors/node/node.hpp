@@ -16,6 +16,7 @@
 #include "troupe/protocol/small_state_machine.hpp"
 
 #include <chrono>
+#include <expected>
 #include <filesystem>
 #include <functional>
 #include <future>
@@ -198,24 +199,15 @@ class node {
   std::future<reply> submit(command cmd, freshness wanted = freshness::linearizable);
 
   /// Executes a range of writes in order, at the cluster's pace, and blocks until all are answered. Use it
-  /// for a bulk load. It takes the next command only when there is room, so the range may be lazy, and of any
-  /// length. After a write that is not `ok`, it takes no further one. No write is executed unless all earlier
-  /// ones are.
+  /// for a bulk load. It takes one command at a time, so the range may be lazy, and of any length. It ends at
+  /// the first write that has no effect, or whose outcome stays unknown. No write is executed unless all
+  /// earlier ones are.
   ///
   /// An exception from the range or from `on_reply` is passed on, and the writes that are pending go on.
   /// @param on_reply  gets the reply to each command that was taken, in order, on the caller's thread
   template <std::ranges::input_range Commands>
   stream_result submit_stream(Commands&& commands, const std::function<void(reply)>& on_reply = {}) {
-    return run_stream(
-        [&commands, next = std::ranges::begin(commands),
-         is_first = true]() mutable -> std::optional<command> {
-          if (!std::exchange(is_first, false))
-            ++next;
-          if (next == std::ranges::end(commands))
-            return std::nullopt;
-          return command(*next);
-        },
-        on_reply);
+    return run_stream(source_of(commands), on_reply, nullptr);
   }
 
   /// Removes a member, which may be the leader or this node. That member stops by itself. Does not block.
@@ -274,13 +266,28 @@ class node {
   /// commands, on the caller's thread, and ends a chain of callbacks as the destructor does.
   std::function<void(command, std::move_only_function<void(reply)>)> submitter() const;
 
+ protected:
+  using command_source = std::move_only_function<std::optional<command>()>;
+  /// Refuses a command of a stream before it is submitted.
+  using stream_check = std::function<std::expected<void, std::string>(const command&)>;
+
+  /// It advances the range only when it is asked for a further command.
+  static command_source source_of(auto& commands) {
+    return [&commands, next = std::ranges::begin(commands),
+            is_first = true]() mutable -> std::optional<command> {
+      if (!std::exchange(is_first, false))
+        ++next;
+      if (next == std::ranges::end(commands))
+        return std::nullopt;
+      return command(*next);
+    };
+  }
+  stream_result run_stream(command_source next, const std::function<void(reply)>& on_reply,
+                           const stream_check& check);
+
  private:
   friend struct node_internals;
   class process;
-
-  stream_result run_stream(std::move_only_function<std::optional<command>()> next,
-                           const std::function<void(reply)>& on_reply);
-
   std::shared_ptr<process> process_;
 };
 

@@ -74,7 +74,7 @@ struct write_stream {
 struct write_call {
   troupe::command command;
   std::shared_ptr<write_stream> stream{}; ///< null for any other write
-  bool follows_refusal = false; ///< the node has just refused another request, because too many were pending
+  bool follows_refusal = false; ///< the node has just refused another write, because too many were pending
 };
 struct read_call {
   troupe::command command;

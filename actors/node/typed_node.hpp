@@ -52,26 +52,31 @@ class typed_node : public node {
     return future_of(cmd, wanted);
   }
 
-  /// Like `node::submit_stream`, for a range of writes of one type. A command that needs a later version than
-  /// the cluster's counts as executed, and its result says that it had no effect.
+  /// Like `node::submit_stream`, for a range of writes of one type. It also ends at a command that needs a
+  /// version which the cluster has not reached.
   /// @param on_result  like the callback of `submit`
   template <std::ranges::input_range Commands, class Callback>
   stream_result submit_stream(Commands&& commands, Callback on_result) {
     using command_type = std::ranges::range_value_t<Commands>;
     std::deque<command> sent;
-    const auto encode = [&sent](const command_type& cmd) {
+    auto encoded = std::views::transform(std::ranges::ref_view(commands), [&sent](const command_type& cmd) {
       return sent.emplace_back(encode_command<State>(cmd));
+    });
+    const auto on_reply = [&](const reply& received) {
+      typed::deliver<State, command_type>(on_result, sent.front(), received);
+      sent.pop_front();
     };
-    return node::submit_stream(std::views::transform(std::ranges::ref_view(commands), encode),
-                               [&](const reply& received) {
-                                 typed::deliver<State, command_type>(on_result, sent.front(), received);
-                                 sent.pop_front();
-                               });
+    const auto has_reached = [this, reached = std::uint32_t{1}](std::uint32_t version) mutable {
+      if (version > reached && wait_until_ready())
+        reached = status().version;
+      return version <= reached;
+    };
+    return run_stream(source_of(encoded), on_reply,
+                      typed::make_command_check(typed::handler_of<State, command_type>(), has_reached));
   }
   template <std::ranges::input_range Commands>
   stream_result submit_stream(Commands&& commands) {
-    return node::submit_stream(std::views::transform(
-        std::ranges::ref_view(commands), [](const auto& cmd) { return encode_command<State>(cmd); }));
+    return submit_stream(commands, [](const auto&) {});
   }
 
   /// Like `node::with_state`.

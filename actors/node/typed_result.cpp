@@ -39,4 +39,17 @@ std::optional<failure> decode_reply(const handler& chosen, const command& sent, 
   }
 }
 
+std::function<std::expected<void, std::string>(const command&)>
+make_command_check(const handler& chosen, std::function<bool(std::uint32_t)> has_reached) {
+  return [&chosen,
+          has_reached = std::move(has_reached)](const command& sent) -> std::expected<void, std::string> {
+    try {
+      if (has_reached(chosen.check(sent)))
+        return {};
+    } catch (const unreadable&) { // NOLINT(bugprone-empty-catch): the explanation has its message
+    }
+    return std::unexpected(explain_refusal(chosen, sent));
+  };
+}
+
 } // namespace troupe::typed

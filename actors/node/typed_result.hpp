@@ -28,6 +28,10 @@ namespace typed {
 /// Decodes the reply into `value`, or says why there is none.
 std::optional<failure> decode_reply(const handler& chosen, const command& sent, const reply& received,
                                     void* value);
+/// Returns a function that fails for each command which the state machine would refuse.
+/// @param has_reached  whether the cluster has this version
+std::function<std::expected<void, std::string>(const command&)>
+make_command_check(const handler& chosen, std::function<bool(std::uint32_t)> has_reached);
 } // namespace typed
 
 /// Decodes the reply to a command that `encode_command` has made.

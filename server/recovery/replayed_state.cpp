@@ -74,8 +74,8 @@ replayed_state::replayed_state(disk::log_history& history, const disk::log_histo
 void replayed_state::load(const raft::snapshot_ptr& snapshot) {
   if (!snapshot)
     return;
-  if (const auto error = actors::replicated_state(store_, {}).load_snapshot({snapshot}))
-    throw disk::disk_error("cannot load snapshot: " + *error);
+  if (const auto loaded = actors::replicated_state(store_, {}).load_snapshot({snapshot}); !loaded)
+    throw disk::disk_error("cannot load snapshot: " + loaded.error());
   if (!cluster::can_replay(store_.cluster().version()))
     refuse_outdated(store_.cluster());
   applied_ = disk::last_included(*snapshot);

@@ -41,8 +41,8 @@ class node::process final : actors::node_host,
 
   void submit(command cmd, freshness wanted, std::move_only_function<void(reply)>&& on_reply);
   std::future<reply> submit(command cmd, freshness wanted);
-  stream_result run_stream(std::move_only_function<std::optional<command>()>& next,
-                           const std::function<void(reply)>& on_reply);
+  stream_result run_stream(command_source& next, const std::function<void(reply)>& on_reply,
+                           const stream_check& check);
 
   void submit_for_actor(command cmd, freshness wanted, completion<> done) override;
   void remove_member(std::string_view name, completion<> done) override;
@@ -110,7 +110,7 @@ class node::process final : actors::node_host,
   void announce_status();
   void check_certificates();
   void submit_command(command cmd, freshness wanted, std::shared_ptr<call> from);
-  std::future<reply> submit_in_stream(actors::write_call write);
+  std::future<reply> submit_in_stream(actors::write_call write, const stream_check& check);
   void submit(actors::submission request, std::shared_ptr<call> from);
   void submit(actors::submission request, completion<> done);
   void on_answered();

@@ -164,12 +164,14 @@ void node::process::submit_command(command cmd, freshness wanted, std::shared_pt
   submit({actors::write_call{std::move(cmd)}}, std::move(from));
 }
 
-std::future<reply> node::process::submit_in_stream(actors::write_call write) {
+std::future<reply> node::process::submit_in_stream(actors::write_call write, const stream_check& check) {
   auto from = std::make_shared<call>(*this);
   from->kind = &node_metrics::writes;
   auto future = from->promise.emplace().get_future();
   if (auto reads = is_read(write.command); reads.value_or(true))
     from->refuse(reads.error_or("the command is a read, and a stream takes only writes"));
+  else if (auto valid = check ? check(write.command) : std::expected<void, std::string>(); !valid)
+    from->refuse(std::move(valid.error()));
   else
     submit({std::move(write)}, std::move(from));
   return future;
@@ -245,14 +247,17 @@ std::expected<void, std::string> node::process::enqueue(actors::submission& requ
   const std::lock_guard lock(mutex_);
   if (refusal_)
     return std::unexpected(*refusal_);
+  auto* const write = request.as<actors::write_call>();
+  const bool is_in_stream =
+      write && write->stream; // that has only one write pending while the memory is short
   if (const auto pending = pending_bytes_.load();
-      pending > 0 && pending + bytes > options_.max_pending_bytes) {
-    has_refused_ = true;
+      pending > 0 && pending + bytes > options_.max_pending_bytes && !is_in_stream) {
+    has_refused_ |= write != nullptr;
     return std::unexpected(
         fmt::format("too many requests are pending: they take {} bytes, and max_pending_bytes is {}", pending,
                     options_.max_pending_bytes));
   }
-  if (auto* const write = request.as<actors::write_call>())
+  if (write)
     write->follows_refusal = std::exchange(has_refused_, false);
   request.submitted_at = now();
   from.accept(bytes, request.submitted_at);

@@ -14,7 +14,7 @@ class pending_writes {
       : period_(std::min<duration>(timeout / 10, std::chrono::seconds(1))), on_reply_(on_reply) {}
 
   const stream_result& result() const { return result_; }
-  bool has_failed() const { return has_failed_; }
+  bool has_failed() const { return !result_.problem.empty(); }
   bool is_empty() const { return replies_.empty(); }
   /// It allows as many as the cluster has lately answered in one period, so none waits much longer than that.
   bool is_full() const {
@@ -24,10 +24,11 @@ class pending_writes {
   bool is_first_ready() const { return !is_empty() && is_ready(replies_.front()); }
 
   /// The router cannot know of a write that the node has refused at once, so no later one may be submitted.
+  /// After an unknown outcome, the later replies show whether the stream can go on.
   void add(std::future<reply> answer) {
     const bool may_be_refused = is_ready(answer);
     replies_.push_back(std::move(answer));
-    if (may_be_refused)
+    if (may_be_refused || has_failed())
       finish();
   }
   void finish() {
@@ -54,11 +55,11 @@ class pending_writes {
   /// A write that is `ok` shows that the unknown ones before it were executed too.
   void count(const reply& answer) {
     if (answer.outcome == outcome::ok) {
-      result_.executed += std::exchange(result_.unknown, 0) + 1;
+      result_ = {result_.executed + result_.unknown + 1};
       return;
     }
     result_.unknown += answer.outcome == outcome::unknown ? 1 : 0;
-    if (!std::exchange(has_failed_, true))
+    if (!has_failed())
       result_.problem = answer.value;
   }
 
@@ -68,27 +69,23 @@ class pending_writes {
   std::chrono::steady_clock::time_point period_began_at_ = std::chrono::steady_clock::now();
   std::size_t answered_ = 0, answered_before_ = 0; ///< in this period, and in the last
   stream_result result_;
-  bool has_failed_ = false;
 };
 
 } // namespace
 
 /// Half of `max_pending_bytes` is left to the other callers.
-stream_result node::process::run_stream(std::move_only_function<std::optional<command>()>& next,
-                                        const std::function<void(reply)>& on_reply) {
+stream_result node::process::run_stream(command_source& next, const std::function<void(reply)>& on_reply,
+                                        const stream_check& check) {
   const auto stream = std::make_shared<actors::write_stream>();
   pending_writes pending(options_.timeout, on_reply);
-  for (std::size_t taken = 0; !pending.has_failed(); ++taken) {
-    auto cmd = next();
-    if (!cmd) {
-      pending.finish();
-      return pending.result().executed == taken ? stream_result{taken} : pending.result();
-    }
+  while (auto cmd = next()) {
     const auto bytes = actors::pending_bytes_of(&*cmd);
     while (pending.is_first_ready() || pending.is_full() ||
            (!pending.is_empty() && pending_bytes_ + bytes > options_.max_pending_bytes / 2))
       pending.await_first();
-    pending.add(submit_in_stream({std::move(*cmd), stream}));
+    pending.add(submit_in_stream({std::move(*cmd), stream}, check));
+    if (pending.has_failed())
+      break;
   }
   pending.finish();
   return pending.result();

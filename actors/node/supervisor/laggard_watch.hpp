@@ -18,7 +18,7 @@ class laggard_watch {
   /// A member that is slower than this node, or hangs, would not catch up anyway.
   /// @param theirs  how far the member has applied the log; `own` is the same for this node
   void on_report(replica_id member, log_index theirs, log_index own, instant now) {
-    auto& last = samples_[member];
+    auto& last = samples_.try_emplace(member, sample{now, theirs, own}).first->second;
     if (now < last.taken_at + period)
       return;
     const auto distance = [](log_index from, log_index to) {

@@ -16,6 +16,7 @@ namespace troupe::resp {
 
 namespace {
 
+using prometheus::metric;
 using prometheus::metrics_writer;
 
 void add_process(metrics_writer& out, server_state& server, const node_stats& stats) {
