@@ -107,13 +107,13 @@ TEST_CASE_FIXTURE(node_fixture, "stream: a typed node takes a range of commands"
 TEST_CASE_FIXTURE(node_fixture,
                   "stream: it ends at a typed command that the cluster's version cannot execute") {
   make_state = {};
-  const typed_node<shop_v1::shop> older(options_of(1, 2));
+  typed_node<shop_v1::shop> older(options_of(1, 2));
   typed_node<shop_v2::shop> shop(options_of(0, 2));
-  REQUIRE(shop.submit(shop_v1::stock{"tea", 5}).get());
+  REQUIRE(older.submit(shop_v1::stock{"tea", 5}).get());
   const auto result = shop.submit_stream(std::vector<shop_v2::buy>{{"tea"}, {"tea", 9}, {"tea"}});
   CHECK(result.executed == 1);
   CHECK(result.problem.contains("needs version 2"));
-  CHECK(shop.submit(shop_v1::look{"tea"}).get().value().count == 4);
+  CHECK(older.submit(shop_v1::look{"tea"}).get().value().count == 4);
 }
 
 TEST_CASE_FIXTURE(node_fixture,

@@ -8,6 +8,7 @@
 #include "testkit/cluster/chaos/node_chaos.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace troupe::sim {
 
@@ -100,6 +101,13 @@ int run_with_processes(const CLI::App& command, process_chaos arguments) {
   return simulate(opts);
 }
 
+std::vector<std::string_view> faults_of_nodes_only() {
+  auto names = testkit::chaos::fault_names<testkit::chaos::node_fault_kind>();
+  const auto common = testkit::chaos::fault_names<testkit::chaos::replica_fault_kind>();
+  std::erase_if(names, [&](std::string_view name) { return std::ranges::contains(common, name); });
+  return names;
+}
+
 } // namespace
 
 void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner) {
@@ -123,10 +131,9 @@ void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner
       ->type_name("FILE");
   command
       .add_flag("--node", parsed->runs_nodes,
-                "Run the replicas as troupe::node does: on connections, with disks, and with requests that "
-                "are submitted "
-                "at any node. Adds the faults stall, reconnect, silence, clock-jump, startup-clock, "
-                "upgrade, slow-machine and backup")
+                fmt::format("Run the replicas as troupe::node does: on connections, with disks, and with "
+                            "requests that are submitted at any node. Adds the faults {}",
+                            fmt::join(faults_of_nodes_only(), ", ")))
       ->excludes("--replica")
       ->excludes("--replication");
   command.add_flag_callback("--server", [] { throw app::server_tools_error("--server", "chaos"); })
