@@ -66,13 +66,26 @@ struct burst {
   std::atomic<int> failures = 0;
 };
 
+struct actor_burst : burst {
+  troupe::typed_handle<store> handle{};
+  std::uint64_t unsent = 0;
+};
+
 template <class Command>
-void ask_all(caf::event_based_actor* self, const troupe::typed_handle<store>* handle, std::uint64_t count,
-             burst* results) {
-  for (std::uint64_t key = 0; key < count; ++key)
-    troupe::ask(self, *handle, Command{key}, std::chrono::minutes(10))
-        .then(
-            [results](const troupe::result_of<store, Command>& result) { results->add(result.has_value()); });
+void ask_next(caf::event_based_actor* self, actor_burst* run) {
+  if (run->unsent == 0)
+    return;
+  troupe::ask(self, run->handle, Command{--run->unsent}, std::chrono::minutes(10))
+      .then([self, run](const troupe::result_of<store, Command>& result) {
+        ask_next<Command>(self, run);
+        run->add(result.has_value());
+      });
+}
+
+template <class Command>
+void ask_first(caf::event_based_actor* self, actor_burst* run, std::uint64_t in_flight) {
+  for (; in_flight > 0; --in_flight)
+    ask_next<Command>(self, run);
 }
 
 template <class Command, class... Freshness>
@@ -94,19 +107,28 @@ void measure_burst(std::string_view name, store_node& node, std::uint64_t count,
   });
 }
 
+/// CAF searches all of an actor's pending requests for each response.
+template <class Command>
+void measure_actor(std::string_view name, store_node& node, std::uint64_t count) {
+  for (const auto in_flight : {count, std::uint64_t{1'000}}) {
+    actor_burst run{burst(count), {}, count};
+    caf::actor_system_config config;
+    caf::actor_system system(config);
+    run.handle = troupe::spawn_handle(system, node);
+    measure(std::format("{}, an actor, {} at once", name, in_flight == count ? "all" : "1,000"), [&] {
+      system.spawn(ask_first<Command>, &run, in_flight);
+      return run.succeeds();
+    });
+    run.handle = {};
+  }
+}
+
 void measure_actors(store_node& node, std::uint64_t count) {
-  burst writes(count), reads(count);
+  measure_actor<put>("writes", node, count);
+  measure_actor<get>("reads", node, count);
   caf::actor_system_config config;
   caf::actor_system system(config);
-  const troupe::typed_handle<store> handle = troupe::spawn_admin_handle(system, node);
-  measure("writes, an actor", [&] {
-    system.spawn(ask_all<put>, &handle, count, &writes);
-    return writes.succeeds();
-  });
-  measure("reads, an actor", [&] {
-    system.spawn(ask_all<get>, &handle, count, &reads);
-    return reads.succeeds();
-  });
+  const auto handle = troupe::spawn_admin_handle(system, node);
   const caf::scoped_actor self(system);
   measure("1 % as lone reads, an actor", [&] {
     return repeat(count / 100, [&] { return troupe::ask(self, handle, get{}).get().has_value(); });
