@@ -141,7 +141,8 @@ def viewer(programs):
 
 
 def main():
-    parts = {part.__name__: part for part in (scenarios, cluster, chaos, diagnosis, histories, node, calls, traces, viewer)}
+    parts = {part.__name__: part
+             for part in (scenarios, cluster, chaos, diagnosis, histories, node, calls, traces, viewer)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", type=lambda name: pathlib.Path(name).resolve())
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(parts)}; by default all")

@@ -67,8 +67,9 @@ struct burst {
 };
 
 struct actor_burst : burst {
+  explicit actor_burst(std::uint64_t count) : burst(count), unsent(count) {}
   troupe::typed_handle<store> handle{};
-  std::uint64_t unsent = 0;
+  std::uint64_t unsent;
 };
 
 template <class Command>
@@ -111,7 +112,7 @@ void measure_burst(std::string_view name, store_node& node, std::uint64_t count,
 template <class Command>
 void measure_actor(std::string_view name, store_node& node, std::uint64_t count) {
   for (const auto in_flight : {count, std::uint64_t{1'000}}) {
-    actor_burst run{burst(count), {}, count};
+    actor_burst run(count);
     caf::actor_system_config config;
     caf::actor_system system(config);
     run.handle = troupe::spawn_handle(system, node);

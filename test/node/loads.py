@@ -89,7 +89,8 @@ class Loads:
         time.sleep(5)
         ok, *failed = self._count_outcomes(10)
         self._loaded.ask("rest")
-        return failed_before + sum(failed) == 0, f"waiting callers had {failed_before} failures before it, and {sum(failed)} in {ok} writes after it"
+        return (failed_before + sum(failed) == 0,
+                f"waiting callers had {failed_before} failures before it, and {sum(failed)} in {ok} writes after it")
 
     def member_away(self):
         self._slow_down()
@@ -98,11 +99,12 @@ class Loads:
         time.sleep(20)
         self._other.process.send_signal(signal.SIGCONT)
         began, ok = time.monotonic(), 0
-        while time.monotonic() < began + 20 or (self._other.ask("status").split()[2:] and time.monotonic() < began + 240):
+        while (took := time.monotonic() - began) < 20 or (self._other.ask("status").split()[2:] and took < 240):
             ok += self._count_outcomes(1)[0]
-        took, wait = time.monotonic() - began, time_write(self._other)
+        wait = time_write(self._other)
         self._loaded.ask("rest")
-        return wait < 5, f"after 20 s away, its status was clear in {took:.0f} s, and a write there took {wait:.1f} s; meanwhile {ok / took / CAPACITY:.0%} of the capacity"
+        return wait < 5, (f"after 20 s away, its status was clear in {took:.0f} s, and a write there took {wait:.1f} s;"
+                          f" meanwhile {ok / took / CAPACITY:.0%} of the capacity")
 
     def twice_at_fast_node(self):
         self._slow_down(APPLY_MS // 2)
