@@ -236,7 +236,7 @@ void forwarder::number_first(instant now) {
 bool forwarder::is_too_late(const submission& write, instant now) {
   if (now - write.submitted_at <= patience())
     return false;
-  const auto needed = window_.latency() + window_.latency() / 4;
+  const auto needed = window_.expected_time(write.command_bytes()) * 5 / 4;
   const bool is_too_long =
       window_.pace() * static_cast<std::int64_t>(queued_.size() + window_.size()) >= timeout_;
   const auto spare = is_too_long && is_sheddable(write) ? timeout_ / 3 : duration::zero();

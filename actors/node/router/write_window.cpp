@@ -100,4 +100,17 @@ bool write_window::has_room(instant now) const {
          static_cast<double>(bytes_) < bytes_per_second_ * in_seconds(min_latency_ + transfer_time_);
 }
 
+/// It takes the better of the last two round trips, so that one slow write or a failover does not condemn the
+/// queue. Those come too late for a slow link, whose rate shows as soon as many bytes are in flight.
+duration write_window::expected_time(std::size_t bytes) const {
+  if (is_probing_)
+    return {};
+  const auto latency = std::min(trips_[0].latency, trips_[1].latency);
+  if (bytes_ < min_bytes_ / 2)
+    return latency;
+  const std::chrono::duration<double> transfer(
+      std::min(static_cast<double>(bytes_ + bytes) / bytes_per_second_, 2 * in_seconds(transfer_time_)));
+  return std::max(latency, std::chrono::duration_cast<duration>(transfer));
+}
+
 } // namespace troupe::actors

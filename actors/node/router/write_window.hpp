@@ -38,11 +38,9 @@ class write_window {
 
   bool has_room(instant now) const;
   std::size_t size() const { return in_flight_.size(); }
-  /// How long a write takes once it is sent, and how often the cluster then finishes one. Each is the better
-  /// result of the last two round trips, so that one slow write or a failover does not condemn the queue.
-  duration latency() const {
-    return is_probing_ ? duration::zero() : std::min(trips_[0].latency, trips_[1].latency);
-  }
+  /// How long a further write would take.
+  duration expected_time(std::size_t bytes) const;
+  /// How often the cluster finishes a write, in the better of the last two round trips.
   duration pace() const { return std::min(trips_[0].pace, trips_[1].pace); }
 
  private:

@@ -194,6 +194,17 @@ TEST_CASE("admission: a short timeout also limits the bytes on a slow link") {
   CHECK(100 * excess.got.unknown <= excess.got.ok);
 }
 
+TEST_CASE("admission: a burst that a slow link cannot carry is refused, and not left unknown") {
+  loaded_nodes cluster(10s, 0s);
+  const auto origin = cluster.follower();
+  cluster.network().set_quality(origin, cluster.elect(), testkit::link_quality{.bandwidth = 125'000});
+  cluster.finish(cluster.burst(origin, 20));
+  auto& large = cluster.burst(origin, 300, 10'000);
+  cluster.finish(large);
+  CHECK(large.got.ok >= 70);
+  CHECK(large.got.unknown == 0);
+}
+
 TEST_CASE("admission: callers that wait for their replies are not refused five seconds after an incident") {
   loaded_nodes cluster(10s, 10ms);
   const auto loaded = cluster.elect(), first = cluster.follower(0), second = cluster.follower(1);
