@@ -150,7 +150,7 @@ forwarder::output forwarder::poll(const situation& node) {
       disk_full_since_ == never)
     number_queued(now);
   if (check_at_ == never && (!queued_.empty() || timed_out_ < writes_.size()))
-    check_at_ = now + std::min(timeout_check_interval, patience());
+    check_at_ = now + std::min(timeout_check_interval, target_delay());
   return std::exchange(output_, {});
 }
 
@@ -234,7 +234,7 @@ void forwarder::number_first(instant now) {
 /// If the queue is too long to be worked off, some writes must be refused anyway. Those that begin then have
 /// time left for a failover.
 bool forwarder::is_too_late(const submission& write, instant now) {
-  if (now - write.submitted_at <= patience())
+  if (now - write.submitted_at <= target_delay())
     return false;
   const auto needed = window_.expected_time(write.command_bytes()) * 5 / 4;
   const bool is_too_long =

@@ -30,7 +30,7 @@ class forwarder {
 
   /// @param timeout  of each write
   forwarder(replica_id self, session_id session, duration timeout)
-      : self_(self), session_(session), timeout_(timeout), window_(self, timeout), shedder_(patience()) {}
+      : self_(self), session_(session), timeout_(timeout), window_(self, timeout), shedder_(target_delay()) {}
 
   /// @param write  a `write_call` or an `admin_operation`
   void submit(submission write);
@@ -102,7 +102,7 @@ class forwarder {
   bool is_too_late(const submission& write, instant now);
   void shed_load(instant now);
   /// A write that has waited no longer than this always gets its chance.
-  duration patience() const { return timeout_ / 10; }
+  duration target_delay() const { return timeout_ / 10; }
   void refuse_first(const char* reason);
   void send(numbered_write& write);
 

@@ -12,7 +12,7 @@ constexpr std::int64_t steady_variation = 2;
 } // namespace
 
 void load_shedder::begin_trial(bool is_overloaded, instant now) {
-  trial_ = trial{.settled_at = now + patience_ * 6 / 5, .is_overloaded = is_overloaded};
+  trial_ = trial{.settled_at = now + target_delay_ * 6 / 5, .is_overloaded = is_overloaded};
 }
 
 void load_shedder::on_overflow(instant now) {
@@ -23,7 +23,7 @@ void load_shedder::on_overflow(instant now) {
 }
 
 bool load_shedder::must_empty(const queue& current, instant now) {
-  if (trial_ && now - patience_ / 2 >= trial_->empty_since)
+  if (trial_ && now - target_delay_ / 2 >= trial_->empty_since)
     trial_.reset();
   if (!trial_)
     return false;
@@ -34,13 +34,13 @@ bool load_shedder::must_empty(const queue& current, instant now) {
   settled_length = settled_length.value_or(current.length);
   const auto change = static_cast<std::int64_t>(std::max(current.length, *settled_length) -
                                                 std::min(current.length, *settled_length));
-  has_failed |= is_overloaded && change > steady_variation && current.pace * change > patience_ / 2;
-  if (has_failed && current.first_wait > patience_) {
+  has_failed |= is_overloaded && change > steady_variation && current.pace * change > target_delay_ / 2;
+  if (has_failed && current.first_wait > target_delay_) {
     begin_trial(true, now);
     trial_->empty_since = now;
     return true;
   }
-  if (now >= settled_at + 2 * patience_)
+  if (now >= settled_at + 2 * target_delay_)
     has_failed ? begin_trial(is_overloaded, now) : trial_.reset();
   return false;
 }

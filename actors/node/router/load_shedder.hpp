@@ -19,8 +19,8 @@ class load_shedder {
     std::optional<duration> first_wait; ///< absent if no write waits for its number
   };
 
-  /// @param patience  how long a write may wait in any case
-  explicit load_shedder(duration patience) : patience_(patience) {}
+  /// @param target_delay  how long a write may wait in any case
+  explicit load_shedder(duration target_delay) : target_delay_(target_delay) {}
 
   /// The queue is more than the timeout or the memory allows. Once is only a burst.
   void on_overflow(instant now);
@@ -39,7 +39,7 @@ class load_shedder {
 
   void begin_trial(bool is_overloaded, instant now);
 
-  duration patience_;
+  duration target_delay_;
   std::optional<trial> trial_;
 };
 
