@@ -68,10 +68,7 @@ async function main(): Promise<void> {
     show(view, view.axis ?? bestAxis);
   };
   /** Back undoes such an action. It does not undo each step, pan or zoom. */
-  const undoable = <Args extends unknown[]>(action: (...args: Args) => void) => (...args: Args) => {
-    address.remember();
-    action(...args);
-  };
+  const undoable = <Args extends unknown[]>(action: (...args: Args) => void) => (...args: Args) => address.jump(() => action(...args));
   const choose = undoable(select);
   const jumpTo = undoable((bookmark: Bookmark, axis: AxisKind = store.current.axis) => show(bookmark, axis));
   const jumpToView = undoable(showView);

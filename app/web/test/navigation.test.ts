@@ -25,7 +25,6 @@ const untilView = (page: Page, name: string) => page.waitForSelector(`#views [ar
 test("Back and Forward go through the user's jumps", () =>
   inspect(killed.url, async (page) => {
     await showView(page, "A write");
-    await page.waitForURL(/event=/);
     const write = await text(page, "#details h2");
     await showView(page, "Whole run");
     await page.goBack();
@@ -35,6 +34,25 @@ test("Back and Forward go through the user's jumps", () =>
     await untilView(page, "Failover");
     await page.goForward();
     await untilView(page, "A write");
+  }));
+
+test("Back undoes each of two quick jumps at once, but all the jumps of a held key together", () =>
+  inspect(killed.url, async (page) => {
+    await page.evaluate(() => {
+      const buttons = [...document.querySelectorAll<HTMLElement>("#views button")];
+      for (const name of ["A write", "Whole run"]) buttons.find((button) => button.textContent === name)!.click();
+      history.back();
+    });
+    await untilView(page, "A write");
+    await page.goBack();
+    await untilView(page, "Failover");
+    for (let repeats = 0; repeats < 3; repeats++) {
+      await page.keyboard.down("f");
+      await waitForRender(page);
+    }
+    await page.keyboard.up("f");
+    await page.goBack();
+    await untilView(page, "Failover");
   }));
 
 test("a pasted link replaces the selection, the expanded lanes and the search", () =>

@@ -4,12 +4,11 @@ import type { Trace } from "../model/trace";
 import { fromFragment, toFragment, type View, type ViewStore } from "../view";
 
 const saveDelay_ms = 120;
-/** Jumps that follow each other this quickly, as when a key is held, share one entry of the history. */
-const burst_ms = 100;
 
 export class Address {
   private timer = 0;
-  private lastJump = -Infinity;
+  /** The jumps of a key that is held share one entry of the history. */
+  private isKeyHeld = false;
   /** The fragment that was last read or written. */
   private known = location.hash;
 
@@ -17,6 +16,8 @@ export class Address {
     private readonly trace: Trace,
     private readonly store: ViewStore,
   ) {
+    addEventListener("keydown", (event) => (this.isKeyHeld = event.repeat), { capture: true });
+    for (const type of ["keyup", "pointerdown"]) addEventListener(type, () => (this.isKeyHeld = false), { capture: true });
     store.subscribe(() => {
       clearTimeout(this.timer);
       this.timer = window.setTimeout(() => this.save(), saveDelay_ms);
@@ -38,11 +39,12 @@ export class Address {
     return Math.abs(exact - (view.cursor ?? exact)) < 1 ? { ...view, cursor: exact } : view;
   }
 
-  /** Call before a jump, so that Back returns to the present view. In a frame, Back belongs to the outer page. */
-  remember(): void {
-    const isBurst = performance.now() - this.lastJump < burst_ms;
-    this.lastJump = performance.now();
-    if (!isBurst && window === parent && this.save()) history.pushState(null, "", location.href);
+  /** Makes a jump that Back undoes. In a frame, Back belongs to the outer page. */
+  jump(action: () => void): void {
+    const isKept = !this.isKeyHeld && window === parent && this.save();
+    action();
+    // The new entry has the new view at once: between two equal addresses, Back would change nothing.
+    if (isKept && new URL(this.link()).hash !== this.known) this.save("pushState");
   }
 
   private fragment(): string {
@@ -50,9 +52,9 @@ export class Address {
   }
 
   /** Returns false if a hashchange event is pending, whose fragment must not be overwritten before it is read. */
-  private save(): boolean {
+  private save(method: "pushState" | "replaceState" = "replaceState"): boolean {
     if (location.hash !== this.known) return false;
-    history.replaceState(null, "", this.fragment());
+    history[method](null, "", this.fragment());
     this.known = location.hash;
     return true;
   }
