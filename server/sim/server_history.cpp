@@ -138,15 +138,12 @@ class reference_store final : public replay::model {
   }
 
   bool matches(std::size_t op) override {
-    const auto& [database, operation] = requests_[op];
+    const auto& request = requests_[op];
     const auto& reply = *observations_[op].reply;
-    const auto level = certainty_of(operation);
-    if (level == certainty::nothing)
-      return true;
-    if (const auto* const blocking = as_blocking(operation))
-      return matches_blocking(requests_[op], *blocking, reply);
-    const auto replayed = store_.read(database, operation, {}, {}).reply;
-    return level == certainty::whole_reply ? replayed == reply : replayed.front() == reply.front();
+    const auto* const blocking = as_blocking(request.operation);
+    return blocking && certainty_of(request.operation) != certainty::nothing
+               ? matches_blocking(request, *blocking, reply)
+               : could_have_read(store_, request, reply);
   }
 
   bool allows_stale_reads() const override {
@@ -275,6 +272,14 @@ class reference_store final : public replay::model {
 };
 
 } // namespace
+
+bool could_have_read(store::replicated_store& state, const server_request& request, std::string_view reply) {
+  const auto level = certainty_of(request.operation);
+  if (level == certainty::nothing)
+    return true;
+  const auto replayed = state.read(request.database, request.operation, {}, {}).reply;
+  return level == certainty::whole_reply ? replayed == reply : replayed.starts_with(reply.substr(0, 1));
+}
 
 void server_history::on_requests(const std::string& session, const resp::request_batch& batch, instant now,
                                  duration max_staleness) {

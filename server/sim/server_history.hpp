@@ -8,6 +8,10 @@
 
 #include <map>
 
+namespace troupe::store {
+class replicated_store;
+}
+
 namespace troupe::testkit {
 
 /// What a client has asked. The `command` of its observation only describes that, and the `reply` is RESP.
@@ -15,6 +19,10 @@ struct server_request {
   cluster::database_index database = 0;
   cluster::operation operation;
 };
+
+/// Whether a read may get this reply in this state. If the reply depends on the time or on chance, only its
+/// type must match.
+bool could_have_read(store::replicated_store& state, const server_request& request, std::string_view reply);
 
 class server_history {
  public:

@@ -1,6 +1,7 @@
 #include "server/sim/trace_replay.hpp"
 
 #include "server/sim/redis_client.hpp"
+#include "server/sim/server_history.hpp"
 #include "server/store/operations.hpp"
 #include "server/store/replicated_store.hpp"
 
@@ -154,8 +155,7 @@ class server_replay final : replay::model {
  private:
   bool is_read(std::size_t op) const override { return store::is_read_only(requests_[op]->operation); }
   bool matches(std::size_t op) override {
-    const auto& [database, operation] = *requests_[op];
-    return state_->read(database, operation, {}, {}).reply == observations_[op].reply;
+    return testkit::could_have_read(*state_, *requests_[op], *observations_[op].reply);
   }
   std::vector<request_id> begin_entry(const raft::entry& entry) override {
     writes_ = cluster::decode_writes(entry);

@@ -26,6 +26,12 @@ void crash_with_expiring_key_in_snapshot(server_fixture& server) {
   REQUIRE(server.internals().at(node_a).storage.durable.load().snapshot_index().value == written);
 }
 
+trace::timeline timeline_of(const std::string& records) {
+  std::vector<trace::recording> files;
+  files.push_back(trace::read(format(trace::header{"0", "virtual", "", 1, "", "", 1}) + records));
+  return trace::timeline(std::move(files));
+}
+
 } // namespace
 
 TEST_CASE("virtual server: a key restored from a snapshot is actively expired") {
@@ -128,11 +134,6 @@ TEST_CASE("virtual server: the trace has every request and reply, consistent wit
       server.crash(node_a);
     }
   }
-  const auto timeline_of = [](const std::string& records) {
-    std::vector<trace::recording> files;
-    files.push_back(trace::read(format(trace::header{"0", "virtual", "", 1, "", "", 1}) + records));
-    return trace::timeline(std::move(files));
-  };
   auto records = trace::print(ring.records());
   const auto merged = timeline_of(records);
   const auto recorded = trace::history_of(merged);
@@ -149,4 +150,26 @@ TEST_CASE("virtual server: the trace has every request and reply, consistent wit
   const auto violations = trace::replay_server_log(altered, trace::history_of(altered));
   REQUIRE(violations.size() == 1);
   CHECK(violations.front().starts_with("replies match the log"));
+}
+
+TEST_CASE("virtual server: in a trace, a reply that depends on time or chance need only have its type") {
+  trace::ring_sink ring(1 << 20);
+  trace::recorder recorder(ring);
+  {
+    server_fixture server({.replicas = 1, .recorder = &recorder});
+    REQUIRE(server.call(node_a, "SET a 1 EX 100") == "+OK\r\n");
+    REQUIRE(server.call(node_a, "SADD s a b c d e f g h i j k l") == ":12\r\n");
+    server.run_for(2s);
+    REQUIRE(server.call(node_a, "TTL a") == ":98\r\n");
+    for (const auto* const read : {"PTTL a", "SRANDMEMBER s 3", "SRANDMEMBER s 4", "TIME"})
+      server.call(node_a, read);
+  }
+  auto records = trace::print(ring.records());
+  const auto intact = timeline_of(records);
+  CHECK(trace::replay_server_log(intact, trace::history_of(intact)) == std::vector<std::string>{});
+
+  const std::string_view reply = R"("bytes":":98\r\n")";
+  const auto altered =
+      timeline_of(records.replace(records.find(reply), reply.size(), R"("bytes":"+98\r\n")"));
+  CHECK_FALSE(trace::replay_server_log(altered, trace::history_of(altered)).empty());
 }
