@@ -2,8 +2,10 @@
 troupe_library(troupe_disk INSTALL
   SOURCES
     background_storage.cpp
+    batch.cpp
     directory_check.cpp
     disk_log.cpp
+    disk_log_space.cpp
     durable_paths.cpp
     memory_storage.cpp
     posix_file_system.cpp

@@ -145,80 +145,6 @@ std::size_t record_bytes(const std::vector<raft::entry_ptr>& entries) {
   return bytes;
 }
 
-/// Returns an empty batch that follows `earlier`.
-batch batch_after(const batch& earlier) {
-  batch next;
-  next.hard_state = earlier.hard_state;
-  next.end = earlier.end;
-  next.commit = earlier.commit;
-  return next;
-}
-
-void add_received_part(batch& to, raft::snapshot_part part) {
-  if (part.offset == 0)
-    to.received_parts.clear(); // Raft has given up the earlier transfer
-  to.received_parts.push_back(std::move(part));
-}
-
-void append_batch(batch& to, batch later) {
-  for (const auto& entry : later.entries)
-    to.entries.push_back({entry.index, to.records.size() + entry.offset, entry.bytes});
-  to.records += later.records;
-  to.hard_state = later.hard_state;
-  to.end = later.end;
-  to.commit = later.commit;
-  to.last_entry = std::max(to.last_entry, later.last_entry);
-  to.snapshots.insert(to.snapshots.end(), later.snapshots.begin(), later.snapshots.end());
-  if (!later.snapshots.empty())
-    to.keep_after = later.keep_after;
-  for (auto& part : later.received_parts)
-    add_received_part(to, std::move(part));
-  to.unchanged_up_to = std::min(to.unchanged_up_to, later.unchanged_up_to);
-  to.may_use_catch_up_room |= later.may_use_catch_up_room;
-  to.has_data |= later.has_data;
-}
-
-/// Overwrites the hard states and commit indexes that a later batch has overtaken, because neither may
-/// decrease.
-void update_older_records(std::string& records, const batch& later) {
-  for (std::size_t offset = 0; offset < records.size();) {
-    const auto found = read_record(records, offset);
-    std::string update; // has the size of the old record
-    if (std::holds_alternative<raft::hard_state>(found.record.value()))
-      write_record(later.hard_state, update);
-    else if (const auto* const commit = std::get_if<commit_record>(&*found.record))
-      write_record(commit_record{std::max(commit->index, later.commit)}, update);
-    records.replace(offset, update.size(), update);
-    offset += found.bytes;
-  }
-}
-
-/// Reduces a batch to its entries after `base`, once its hard state and its snapshots are stored.
-/// @param stored_end  the last index on the disk
-void keep_entries_after(batch& pending, log_index base, log_index stored_end) {
-  pending.snapshots.clear();
-  pending.unchanged_up_to = std::max(pending.unchanged_up_to, base);
-  std::vector<entry_location> kept; // backwards, because the last record with an index is the valid one
-  auto wanted = pending.end.index;
-  for (auto entry = pending.entries.rbegin(); entry != pending.entries.rend() && wanted > base; ++entry)
-    if (entry->index == wanted) {
-      kept.push_back(*entry);
-      wanted = wanted - 1;
-    }
-  const auto records = std::exchange(pending.records, {});
-  pending.records.reserve(kept.empty() ? 0 : records.size() - kept.back().offset + 2 * batch_record_bytes);
-  pending.entries.clear();
-  pending.has_data &= !kept.empty();
-  pending.last_entry = kept.empty() ? log_index{} : pending.end.index;
-  if (pending.unchanged_up_to < stored_end)
-    write_record(truncate_record{pending.unchanged_up_to}, pending.records);
-  for (auto entry = kept.rbegin(); entry != kept.rend(); ++entry) {
-    pending.entries.push_back({entry->index, pending.records.size(), entry->bytes});
-    pending.records.append(records, entry->offset, entry->bytes);
-  }
-  write_record(commit_record{pending.commit}, pending.records);
-}
-
 } // namespace
 
 void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
@@ -492,64 +418,6 @@ raft::staged_snapshot disk_log::write_local_part(const raft::snapshot_part& part
   return staged;
 }
 
-// ---- space
-
-disk_log::space_report disk_log::last_report() const {
-  const std::lock_guard lock(space_mutex_);
-  return space_;
-}
-
-actors::storage_space disk_log::space() const {
-  const auto report = last_report();
-  const auto free = files_.free_bytes();
-  if (free == unlimited_bytes)
-    return {report.is_stalled ? 0 : free, options_.segment_bytes};
-  const auto outside_log = free + files_.history_bytes() + report.unfinished_bytes + report.finished_bytes;
-  return {report.is_stalled ? 0 : outside_log + report.log_bytes, options_.segment_bytes,
-          outside_log + report.file_bytes, report.end, report.base};
-}
-
-actors::room_level disk_log::room() const {
-  constexpr std::uint64_t few_records_bytes = 512;
-  const auto report = last_report();
-  if (report.is_stalled)
-    return actors::room_level::stalled;
-  if (report.log_bytes < few_records_bytes && files_.free_bytes() < few_records_bytes)
-    return actors::room_level::exhausted;
-  return report.file_bytes - report.log_bytes > report.space_bytes / 2 ? actors::room_level::tight
-                                                                       : actors::room_level::ample;
-}
-
-void disk_log::report_log_space() {
-  const std::uint64_t unused_bytes = segments_.back().file_bytes - offset_;
-  auto bytes = unused_bytes;
-  for (std::size_t i = 0; i + 1 < segments_.size() && segments_[i].last_entry <= keep_after_; ++i)
-    bytes += segments_[i].file_bytes;
-  auto file_bytes = stored_base_bytes_;
-  for (const auto& next : segments_)
-    file_bytes += next.file_bytes;
-  const std::lock_guard lock(space_mutex_);
-  space_.log_bytes = bytes;
-  space_.file_bytes = file_bytes;
-  space_.end = stored_end_.index;
-  if (space_.finished_index <= stored_base_.index)
-    space_.finished_bytes = 0;
-  if (bytes == unused_bytes || is_removal_postponed_)
-    space_.base = stored_base_.index;
-}
-
-void disk_log::report_local_space(const raft::staged_snapshot& staged) {
-  const std::lock_guard lock(space_mutex_);
-  space_.unfinished_bytes = local_stager_.unfinished_bytes();
-  if (staged.data) {
-    space_.finished_bytes = staged.data->stored_size();
-    space_.finished_index = staged.last_index;
-    space_.finished = staged.data;
-  } else if (space_.finished.expired()) { // it was never published, and the current one takes its room
-    space_.finished_bytes = 0;
-  }
-}
-
 // ---- segments
 
 void disk_log::write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes) {
@@ -566,41 +434,6 @@ void disk_log::write_atomically(const std::string& name, std::string_view bytes,
   }
   files_.sync_directory();
   ++syncs_;
-}
-
-std::uint64_t disk_log::bytes_to_keep_free(const batch& pending) const {
-  const bool keeps_room = keeps_catch_up_room_ && !pending.entries.empty() && !pending.may_use_catch_up_room;
-  return keeps_room ? 2 * options_.segment_bytes : 0;
-}
-
-/// Returns the size of the next segment. It takes of the snapshot's room only what its batch needs, and only
-/// if that may not wait. The size of the snapshot is unknown, but a disk must hold three of them.
-std::size_t disk_log::limit_to_snapshot_room(std::size_t segment_bytes, std::size_t needed_bytes,
-                                             bool may_wait) {
-  const auto free = keeps_snapshot_room_ ? files_.free_bytes() : unlimited_bytes;
-  if (free == unlimited_bytes)
-    return segment_bytes;
-  report_log_space(); // this batch may have published a snapshot
-  const std::lock_guard lock(space_mutex_);
-  const auto staged = space_.unfinished_bytes + space_.finished_bytes;
-  space_.space_bytes = free + staged + space_.file_bytes;
-  const auto kept = std::max(space_.space_bytes / 3, staged) - staged;
-  const auto usable = free - std::min(free, kept);
-  if (may_wait && usable < needed_bytes)
-    throw disk_full(files_.path_of("") + ": the remaining space is kept for the next snapshot");
-  return std::clamp<std::uint64_t>(usable, needed_bytes, segment_bytes);
-}
-
-/// Segments shrink as the disk fills, so that the log can use all of it, and a small snapshot still fits.
-std::size_t disk_log::choose_segment_bytes(const std::string& name, std::size_t needed_bytes,
-                                           std::uint64_t kept_bytes) {
-  const std::uint64_t usual = options_.segment_bytes;
-  auto free = files_.make_room(std::max<std::uint64_t>(2 * usual, needed_bytes) + kept_bytes);
-  free -= std::min(free, kept_bytes);
-  // A preallocation that fails would briefly take the space that a snapshot is using.
-  if (free < needed_bytes)
-    throw disk_full(files_.path_of(name) + ": No space left on device");
-  return std::max<std::uint64_t>(needed_bytes, free < 2 * usual ? free / 4 : usual);
 }
 
 /// The first batch repeats the state that recovery needs once all earlier segments are removed. The segment

@@ -2,6 +2,7 @@
 // The write-ahead log: append-only segment files plus snapshot files. A write is not durable, and must not be
 // acknowledged, until `write_batch` has returned.
 
+#include "actors/disk/batch.hpp"
 #include "actors/disk/recover.hpp"
 #include "actors/disk/snapshot_file.hpp"
 #include "actors/disk/storage.hpp"
@@ -24,25 +25,6 @@ struct log_options {
   /// Leaves the marker behind a batch to `write_due_marker`, unless the next batch comes first and replaces
   /// it.
   bool defers_markers = false;
-};
-
-/// The writes applied since the last take_batch(). They share one sync.
-struct batch {
-  std::string records;
-  raft::hard_state hard_state;         ///< after this batch
-  position end;                        ///< the last log position after this batch
-  log_index commit;                    ///< the highest known commit index
-  log_index last_entry;                ///< the highest entry index in this batch; 0 if none
-  std::vector<entry_location> entries; ///< with offsets in `records`
-  /// The snapshots that `records` refer to. All are published, because a crash may tear the batch after any
-  /// of their records.
-  std::vector<raft::snapshot_ptr> snapshots;
-  log_index keep_after; ///< see raft::storage_write; belongs to the last of `snapshots`
-  std::vector<raft::snapshot_part> received_parts;
-  log_index unchanged_up_to{UINT64_MAX}; ///< `records` neither add nor remove an entry up to this index
-  bool is_retry = false;                 ///< it did not fit before
-  bool may_use_catch_up_room = false;    ///< it has, or has had, a snapshot
-  bool has_data = false;                 ///< it has an entry that is neither a no-op nor a configuration
 };
 
 /// The log of one replica. It has three sides, each of which may run on its own thread: `apply` and
