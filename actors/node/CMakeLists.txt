@@ -6,7 +6,7 @@ troupe_library(troupe_node_runtime INSTALL PRECOMPILE caf
           applier/node_state.cpp applier/parts.cpp applier/replay_check.cpp applier/replies.cpp
           applier/reply_ledger.cpp applier/reply_quorum.cpp applier/work_scheduler.cpp
           directory/founding.cpp directory/stored_state.cpp
-          network/frames.cpp network/peer_connections.cpp
+          network/frames.cpp network/peer_connections.cpp network/peer_handshakes.cpp
           router/forwarder.cpp router/load_shedder.cpp router/read_tracker.cpp router/write_window.cpp
           supervisor/admin_requests.cpp supervisor/admission.cpp supervisor/health_monitor.cpp supervisor/log_clock.cpp
           supervisor/snapshot_requests.cpp supervisor/status_keeper.cpp supervisor/transfer_requests.cpp

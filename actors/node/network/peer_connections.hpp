@@ -25,6 +25,11 @@ class connection {
   virtual std::size_t send(const frames::frame& message) = 0;
   /// Like `send`, but the frame may wait for about a millisecond, to share a write with the next one.
   virtual std::size_t send_with_next(const frames::frame& message) { return send(message); }
+  /// Sends against the flow of an inbound connection, whose other end may never read.
+  void send_back(const frames::frame& message) {
+    if (queued_bytes() < frames::max_handshake_bytes)
+      send(message);
+  }
   /// What has not left this node yet.
   virtual std::size_t queued_bytes() const = 0;
   /// Discards what is queued. Nothing more is reported about this connection.
@@ -158,8 +163,8 @@ class peer_connections {
     session_id sender_session{};
     std::string inbound_cluster{};
     unsigned idle_checks = 0; ///< since the last read
-    instant
-        awaits_commits_until{}; ///< because it has sent a write, or a member asks for the hashes of replies
+    /// Because it has sent a write, or a member asks for the hashes of replies.
+    instant awaits_commits_until{};
     cluster::connection_monitor monitor{};
   };
   /// An inbound connection that has not been welcomed.
