@@ -1,5 +1,5 @@
 #pragma once
-// Adds a field to a struct whose encoding is frozen; see server/docs/internals/formats.md.
+// Adds a field to a struct whose encoding is frozen; see docs/internals/formats.md.
 //
 // Added fields follow all others, in the order of their tags. One that has its default value is omitted, and
 // any other is encoded as its tag (1 byte) and its value as a string.

@@ -1,6 +1,6 @@
 #pragma once
 // How a node with an empty directory gets its id from the list of initial members: it founds the cluster
-// together with all of them, or joins the cluster that exists. server/docs/design/membership.md has the rules
+// together with all of them, or joins the cluster that exists. docs/design/cluster.md has the rules
 // and the safety argument.
 
 #include "protocol/cluster/bootstrap_messages.hpp"

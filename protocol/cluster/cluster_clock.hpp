@@ -1,5 +1,5 @@
 #pragma once
-// One node's view of log time, and the rules that tie log time to Unix time (server/docs/design/keyspace.md).
+// One node's view of log time, and the rules that tie log time to Unix time (docs/design/cluster.md).
 
 #include "protocol/cluster/clock_messages.hpp"
 

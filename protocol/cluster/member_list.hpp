@@ -1,6 +1,6 @@
 #pragma once
 // The rules for the replicated list of a cluster's members, which the server and the node share.
-// server/docs/design/membership.md explains them.
+// docs/design/cluster.md explains them.
 
 #include "protocol/types.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// The heuristics about who should lead. See docs/design/raft.md and server/docs/design/leadership.md.
+// The heuristics about who should lead. See docs/design/raft.md and docs/design/cluster.md.
 
 #include "protocol/raft/backlog_detector.hpp"
 #include "protocol/raft/log.hpp"
