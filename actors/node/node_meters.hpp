@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/node/metrics.hpp"
+#include "protocol/typed/program.hpp"
 
 #include <mutex>
 
@@ -15,9 +16,10 @@ class node_meters {
     change(metrics_);
   }
   /// @param kind  `&node_metrics::writes` or `&node_metrics::reads`; null for a call that is no command
-  void on_answer(request_metrics node_metrics::*kind, outcome result, duration latency) {
+  void on_answer(request_metrics node_metrics::*kind, const reply& answer, duration latency) {
     if (kind == nullptr)
       return;
+    const auto result = answer.value == typed::refusal ? outcome::no_effect : answer.outcome;
     const std::lock_guard lock(mutex_);
     auto& requests = metrics_.*kind;
     ++(result == outcome::ok          ? requests.ok

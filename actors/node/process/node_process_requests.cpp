@@ -34,7 +34,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
   void refuse(std::string reason) {
     const auto kept_alive = owner_.shared_from_this(); // the callback may destroy the node
     result_ = {outcome::no_effect, std::move(reason)};
-    owner_.meters_->on_answer(kind, outcome::no_effect, {});
+    owner_.meters_->on_answer(kind, result_, {});
     if (on_reply)
       owner_.callbacks_.run_or_post([self = shared_from_this()] { self->run_callback(); });
     else
@@ -44,7 +44,7 @@ class node::process::call final : public actors::caller, public std::enable_shar
   void deliver(reply result) override {
     result_ = std::move(result);
     result_.mid = std::move(mid);
-    owner_.meters_->on_answer(kind, result_.outcome, owner_.now() - accepted_at_);
+    owner_.meters_->on_answer(kind, result_, owner_.now() - accepted_at_);
     if (on_reply) {
       owner_.waiting_reply_bytes_ += result_.value.size();
       owner_.callbacks_.post([self = shared_from_this()] {

@@ -2,6 +2,7 @@
 
 #include "actors/node/supervisor/health_monitor.hpp"
 #include "actors/node/supervisor/log_clock.hpp"
+#include "protocol/node_entries.hpp"
 #include "testkit/cluster/clients/client_cluster.hpp"
 #include "testkit/cluster/doctest_fixture.hpp"
 
@@ -303,6 +304,24 @@ TEST_CASE_FIXTURE(nodes, "trouble: a burst on a slow link is sent once") {
   submit_at(origin, "SET", 300, 10'000);
   run_for(24s); // the link needs so long for them
   CHECK(await(submit_at(origin, "SET")) < 1s);
+}
+
+TEST_CASE_FIXTURE(nodes, "trouble: a write that meets a new connection is sent once") {
+  const auto origin = follower();
+  network().set_quality(testkit::link_quality{.delay = 5ms});
+  constexpr int writes = 40;
+  for (int step = 0; step < writes; ++step) {
+    reset_connections(origin);
+    run_for(step * 3ms);
+    pause(origin); // it then finds the write and the leader's welcome together
+    const auto& write = submit_at(origin, "SET");
+    run_for(20ms);
+    resume(origin);
+    REQUIRE(await(write) < 1s);
+    run_for(2s);
+  }
+  const auto is_write = [](const raft::entry_ptr& entry) { return decode_node_request(*entry).has_value(); };
+  CHECK(std::ranges::count_if(internals().committed(), is_write) == writes);
 }
 
 TEST_CASE("trouble: a write that is skipped, because the session holds too many replies, is sent again") {

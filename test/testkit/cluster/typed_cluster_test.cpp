@@ -200,6 +200,17 @@ TEST_CASE("typed cluster: a young cluster has stored its initial values") {
   }
 }
 
+TEST_CASE("typed cluster: the metrics count a command that is too new as one without effect") {
+  typed_cluster<v1::shop> cluster;
+  const auto upgraded = cluster.ids().front();
+  cluster.restart<v2::shop>(upgraded);
+  cluster.run_for(5s);
+  cluster.submit<v2::shop>(v2::close{}, first_client, upgraded);
+  cluster.run_for(1s);
+  CHECK(cluster.metrics(upgraded).writes.ok == 0);
+  CHECK(cluster.metrics(upgraded).writes.no_effect == 1);
+}
+
 TEST_CASE("typed cluster: a state is saved once after the first write of each version") {
   typed_cluster<v1::shop> cluster;
   const auto saved_after = [&](const auto& result) {

@@ -22,7 +22,7 @@ class node_cluster::simulated_node::call final : public actors::caller {
   void deliver(reply result) override {
     if (!node_.host_.is_alive() || (is_backup_ && result.outcome == outcome::ok))
       return;
-    node_.meters_->on_answer(kind, result.outcome, node_.now() - submitted_at);
+    node_.meters_->on_answer(kind, result, node_.now() - submitted_at);
     if (result_) {
       finish(std::move(result));
     } else if (node_.pending_.erase(number_) > 0) {

@@ -1,6 +1,7 @@
 // A machine with a program that has no actors. virtual_cluster_test.cpp runs replicas on machines.
 
 #include "testkit/cluster/simulation/simulation.hpp"
+#include "testkit/cluster/simulation/virtual_log.hpp"
 
 #include <doctest/doctest.h>
 
@@ -72,6 +73,32 @@ TEST_CASE_FIXTURE(idle_program, "machine: an added one has an empty disk, links,
   added.change_member({7});
   CHECK(sim.node_of({7}) == replica_id{2});
   CHECK(sim.traced_name(added.id) == "0007");
+}
+
+TEST_CASE_FIXTURE(idle_program,
+                  "machine: its log keeps what was synced, and notices if the disk has lost that") {
+  const disk::log_identity owner{host.id, {{0}, {1}}};
+  const auto vote_in = [&](std::uint64_t term) {
+    host.start();
+    testkit::virtual_log log(sim, host, owner);
+    const auto recovered = log.load().hard_state.term.value;
+    raft::storage_write vote;
+    vote.hard_state = {term_number{term}, host.id};
+    log.apply(vote);
+    CHECK(host.storage.durable.load().hard_state.term.value == recovered);
+    REQUIRE(log.sync(nullptr).has_value());
+    CHECK(host.storage.durable.load().hard_state.term.value == term);
+    host.crash();
+    run_for(0s);
+    return recovered;
+  };
+  CHECK(vote_in(1) == 0);
+  const auto older = host.storage.files().copy();
+  CHECK(vote_in(2) == 1);
+  CHECK(sim.violations().empty());
+  host.storage.disk.emplace(older);
+  CHECK(vote_in(3) == 1);
+  CHECK(sim.violations().at(0).starts_with("durable data survives a crash: 0000"));
 }
 
 } // namespace troupe::test::machine_test
