@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <array>
+
 namespace troupe::formatting {
 
 namespace {
@@ -22,6 +24,11 @@ std::string comma_separated(const Items& items, Show show_item) {
 } // namespace
 
 std::string text_of(freshness wanted) { return wanted == freshness::stale ? "stale" : "linearizable"; }
+
+std::string text_of(log_level level) {
+  constexpr std::array names{"error", "warning", "info", "debug"};
+  return names.at(static_cast<std::size_t>(level));
+}
 
 std::string text_of(const reply& received) {
   if (received.outcome != outcome::ok)

@@ -5,11 +5,13 @@
 //   std::println("{}", node.submit(balance{"bob"}).get());
 
 #include "troupe/actors/node/typed_result.hpp"
+#include "troupe/actors/runtime/log_level.hpp"
 #include "troupe/protocol/format.hpp"
 
 namespace troupe::formatting {
 
 std::string text_of(freshness wanted);
+std::string text_of(log_level level);
 /// `ok: "blue"`, `ok: {count: 2}`, or `no_effect: ` and the reason. A long value is abridged.
 std::string text_of(const reply& received);
 /// The outcome and the message, as for a reply.
@@ -42,6 +44,8 @@ template <>
 struct std::formatter<troupe::node_role> : troupe::formatting::by_to_string {};
 template <>
 struct std::formatter<troupe::freshness> : troupe::formatting::by_text_of {};
+template <>
+struct std::formatter<troupe::log_level> : troupe::formatting::by_text_of {};
 template <>
 struct std::formatter<troupe::reply> : troupe::formatting::by_text_of {};
 template <>

@@ -1,7 +1,7 @@
 // How `submit_stream` keeps to the cluster's pace.
 
 #include "actors/node/process/node_process.hpp"
-#include "actors/node/router/write_window.hpp"
+#include "actors/node/process/stream_window.hpp"
 
 namespace troupe {
 
@@ -11,23 +11,19 @@ namespace {
 class pending_writes {
  public:
   pending_writes(duration timeout, const std::function<void(reply)>& on_reply)
-      : period_(std::min<duration>(timeout / 10, std::chrono::seconds(1))), on_reply_(on_reply) {}
+      : window_(timeout), on_reply_(on_reply) {}
 
   const stream_result& result() const { return result_; }
   bool has_failed() const { return !result_.problem.empty(); }
   bool is_empty() const { return replies_.empty(); }
-  /// It allows as many as the cluster has lately answered in one period, so none waits much longer than that.
-  bool is_full() const {
-    return replies_.size() >
-           std::min(std::max(answered_, answered_before_), 2 * actors::write_window::max_writes);
-  }
-  bool is_first_ready() const { return !is_empty() && is_ready(replies_.front()); }
+  bool is_full() const { return replies_.size() >= window_.limit(); }
+  bool is_first_ready() const { return !is_empty() && is_ready(replies_.front().answer); }
 
   /// The router cannot know of a write that the node has refused at once, so no later one may be submitted.
   /// After an unknown outcome, the later replies show whether the stream can go on.
   void add(std::future<reply> answer) {
     const bool may_be_refused = is_ready(answer);
-    replies_.push_back(std::move(answer));
+    replies_.push_back({std::move(answer), std::chrono::steady_clock::now(), replies_.size() + 1});
     if (may_be_refused || has_failed())
       finish();
   }
@@ -36,19 +32,22 @@ class pending_writes {
       await_first();
   }
   void await_first() {
-    auto answer = replies_.front().get();
+    auto& first = replies_.front();
+    auto answer = first.answer.get();
+    window_.on_answer(first.position, std::chrono::steady_clock::now() - first.submitted_at);
     replies_.pop_front();
-    if (const auto now = std::chrono::steady_clock::now(); now >= period_began_at_ + period_) {
-      answered_before_ = std::exchange(answered_, 0);
-      period_began_at_ = now;
-    }
-    ++answered_;
     count(answer);
     if (on_reply_)
       on_reply_(std::move(answer));
   }
 
  private:
+  struct pending_write {
+    std::future<reply> answer;
+    std::chrono::steady_clock::time_point submitted_at;
+    std::size_t position; ///< among the pending ones at that time, from 1
+  };
+
   static bool is_ready(const std::future<reply>& answer) {
     return answer.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
   }
@@ -63,11 +62,9 @@ class pending_writes {
       result_.problem = answer.value;
   }
 
-  duration period_;
+  actors::stream_window window_;
   const std::function<void(reply)>& on_reply_;
-  std::deque<std::future<reply>> replies_;
-  std::chrono::steady_clock::time_point period_began_at_ = std::chrono::steady_clock::now();
-  std::size_t answered_ = 0, answered_before_ = 0; ///< in this period, and in the last
+  std::deque<pending_write> replies_;
   stream_result result_;
 };
 

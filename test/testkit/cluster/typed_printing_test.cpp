@@ -80,6 +80,7 @@ TEST_CASE("typed printing: a failed check shows typed values by name") {
 TEST_CASE("format: what a node returns works with std::format") {
   CHECK(std::format("{} {} {} {:>7}", outcome::no_effect, node_phase::ready, node_role::learner,
                     freshness::stale) == "no_effect ready learner   stale");
+  CHECK(std::format("{} {}", log_level::error, log_level::info) == "error info");
   const failure late{outcome::unknown, "it is\nlate"};
   CHECK(std::format("{}", late) == R"(unknown: it is\nlate)");
   CHECK(std::format("{}", reply{late.outcome, late.message}) == R"(unknown: it is\nlate)");
