@@ -3,9 +3,40 @@
 #include "protocol/invariant.hpp"
 #include "protocol/raft/core.hpp"
 
+#include <stdexcept>
 #include <utility>
 
 namespace troupe::raft {
+
+namespace {
+
+/// Stands in for data that will not be read again.
+struct released_data final : snapshot_data {
+  explicit released_data(std::uint64_t size) : bytes(size) {}
+  std::uint64_t size() const override { return bytes; }
+  std::string read_some(std::uint64_t, std::size_t) const override {
+    throw std::runtime_error("the snapshot has been released");
+  }
+  std::uint64_t bytes;
+};
+
+/// Whether the follower has received all of a snapshot that the leader has replaced.
+bool is_spent(const outgoing_snapshot& transfer, const snapshot_ptr& latest) {
+  return transfer.snapshot && transfer.snapshot != latest &&
+         transfer.acked == transfer.snapshot->data->size();
+}
+
+/// A follower installs a snapshot only once its state machine has checked it, which may hang. The old file
+/// must not fill the leader's disk meanwhile.
+void release_if_spent(outgoing_snapshot& transfer, const snapshot_ptr& latest) {
+  if (!is_spent(transfer, latest))
+    return;
+  auto header = *transfer.snapshot;
+  header.data = std::make_shared<released_data>(transfer.acked);
+  transfer.snapshot = std::make_shared<snapshot>(std::move(header));
+}
+
+} // namespace
 
 void core::handle(compact& in) {
   const auto term = log_.term_at(in.last_index);
@@ -20,6 +51,9 @@ void core::handle(compact& in) {
   snapshot_ = std::make_shared<snapshot>(
       snapshot{in.last_index, *term, configurations_.front().second, std::move(in.data), in.time});
   log_.compact(compaction_index(in));
+  if (role() == role_kind::leader)
+    for (auto& peer : leader_state().followers)
+      release_if_spent(peer.in_transit, snapshot_);
   effects_.write.snapshot = snapshot_;
   effects_.write.keep_after = log_.base_index();
 }
@@ -120,12 +154,13 @@ void core::on_message(replica_id from, snapshot_reply& message) {
   const auto size = in_transit.snapshot->data->size();
   if (message.next_offset > size)
     return reject("follower requested an offset past the end of the snapshot");
-  if (message.next_offset < request->end_offset)
-    return peer->rewind_snapshot(message.next_offset);
+  if (message.next_offset < request->end_offset) // at offset 0, the transfer switches to the latest snapshot
+    return peer->rewind_snapshot(is_spent(in_transit, snapshot_) ? 0 : message.next_offset);
   if (message.next_offset <= in_transit.acked) // the response to a duplicate or a heartbeat
     return;
   in_transit.acked = message.next_offset;
   in_transit.sent = std::max(in_transit.sent, in_transit.acked);
+  release_if_spent(in_transit, snapshot_);
   if (in_transit.acked == size) // asks whether the snapshot is installed
     send_snapshot(*peer);
 }

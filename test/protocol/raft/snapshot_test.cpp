@@ -342,6 +342,45 @@ TEST_CASE("the leader switches to a newer snapshot if no chunk was acknowledged"
   CHECK(node.only_sent<snapshot_chunk>(1).data == "newer");
 }
 
+TEST_CASE("the leader releases an old snapshot that its receiver has, although it has not installed it") {
+  auto node = leader_with_snapshot("older");
+  const std::weak_ptr older = node.progress_of(1).in_transit.snapshot->data;
+  auto request = node.only_sent<snapshot_chunk>(1);
+  const auto reply = [&](std::uint64_t next_offset, log_index match = {}) {
+    node.receive(1, snapshot_reply{{2}, request.sequence, next_offset, match});
+  };
+  const auto await_request = [&] {
+    while (node.sent<snapshot_chunk>(1).empty())
+      node.time_out();
+    request = node.only_sent<snapshot_chunk>(1);
+  };
+  for (const bool is_replaced_first : {false, true})
+    SUBCASE(is_replaced_first ? "it is replaced during the transfer" : "it is replaced afterwards") {
+      if (!is_replaced_first)
+        reply(5);
+      node.propose("a");
+      node.receive(2,
+                   make_accepted(2, node.progress_of(2).last_sequence.value, node->log().last_index().value));
+      CHECK_FALSE(older.expired());
+      node.step(raft::compact{node->commit_index(), raft::make_snapshot_data("the newer one")});
+      if (is_replaced_first)
+        reply(5);
+      CHECK(older.expired());
+      await_request();
+      CHECK(request.last_index == log_index{4});
+      CHECK(request.done);
+      SUBCASE("the receiver installs it") {
+        reply(0, {4});
+        CHECK(node.progress_of(1).match == log_index{4});
+      }
+      SUBCASE("the receiver has lost a part of it") {
+        reply(2);
+        await_request();
+        CHECK(request.data == "the newer one");
+      }
+    }
+}
+
 TEST_CASE("the leader releases an old snapshot whose receiver has stopped responding") {
   auto node = leader_with_snapshot(std::string(180'000, 's'));
   const auto first = node.only_sent<snapshot_chunk>(1);
