@@ -187,4 +187,15 @@ TEST_CASE("replay check: a record that is not committed holds a wrong replay bac
   CHECK(log.commit.value == 3);
 }
 
+TEST_CASE("replay check: a majority's record overrides a stored hash once it covers the differing replies") {
+  raft::stored_state log;
+  actors::replay_check check(log, {.confirmed = {{3}, {1}, 0, 7}});
+  check.on_entry({3}, {.last_write = {3}, .running = 8});
+  check.on_entry({4}, {.recorded = {2}, .mark = {2}, .last_write = {3}});
+  CHECK(check.doubt().has_value());
+  check.on_entry({6}, {.recorded = {5}, .mark = {5}, .last_write = {3}});
+  CHECK_FALSE(check.doubt().has_value());
+  CHECK(check.allows_snapshot({6}));
+}
+
 } // namespace troupe::test::reply_comparison_test
