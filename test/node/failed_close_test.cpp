@@ -3,8 +3,8 @@
 #include "actors/disk/durable_paths.hpp"
 #include "test/node/node_fixture.hpp"
 
+#include <dlfcn.h>
 #include <fcntl.h>
-#include <sys/syscall.h>
 
 #include <atomic>
 
@@ -89,10 +89,11 @@ TEST_CASE_FIXTURE(late_errors, "failed close: a saved trace fails, and a running
   CHECK(log().c_str() == Contains("trace: Input/output error"));
 }
 
-/// Takes the place of the C library's.
+/// Takes the place of the C library's. A direct system call would hide the close from ThreadSanitizer.
 extern "C" int close(int descriptor) {
+  static const auto next = reinterpret_cast<int (*)(int)>(::dlsym(RTLD_NEXT, "close"));
   const bool fails = must_fail(descriptor);
-  const auto result = static_cast<int>(::syscall(SYS_close, descriptor));
+  const int result = next(descriptor);
   if (fails)
     errno = EIO;
   return fails ? -1 : result;
