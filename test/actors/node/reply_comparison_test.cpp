@@ -2,7 +2,7 @@
 
 #include "actors/node/applier/node_state.hpp"
 #include "actors/node/applier/replay_check.hpp"
-#include "actors/node/supervisor/upgrade_planner.hpp"
+#include "actors/node/supervisor/upgrade_tracker.hpp"
 #include "actors/state/key_value_store.hpp"
 #include "protocol/node_entries.hpp"
 
@@ -196,6 +196,21 @@ TEST_CASE("replay check: a majority's record overrides a stored hash once it cov
   check.on_entry({6}, {.recorded = {5}, .mark = {5}, .last_write = {3}});
   CHECK_FALSE(check.doubt().has_value());
   CHECK(check.allows_snapshot({6}));
+}
+
+TEST_CASE(
+    "upgrade tracker: the report of a lost peer does not count, because it may run another program now") {
+  actors::node_view node{
+      .identity = {}, .self = {0}, .session = {}, .members = actors::node_members(founders)};
+  actors::log_progress log;
+  log.voters = {{0}, {1}, {2}};
+  actors::upgrade_tracker tracker(node, log);
+  node.health.reports[{1}] = {};
+  CHECK(tracker.is_reported_by_majority({}));
+  tracker.note_lost_peers(actors::admission(node.identity, node.members, node.connections));
+  CHECK_FALSE(tracker.is_reported_by_majority({}));
+  tracker.on_report({1});
+  CHECK(tracker.is_reported_by_majority({}));
 }
 
 } // namespace troupe::test::reply_comparison_test
