@@ -66,7 +66,7 @@ export class Cluster {
     const cluster = new Cluster();
     if (hasCertificates) {
       const certificates = join(cluster.directory, "certificates");
-      execFileSync(program, ["certificates", certificates, ...names], { stdio: "ignore" });
+      execFileSync(resolve(program, "../troupe-admin"), ["certificates", certificates, ...names], { stdio: "ignore" });
       cluster.peerOptions = ["--peer-certs", certificates];
     }
     cluster.peerPorts = await reservePorts(names.length);

@@ -63,15 +63,16 @@ TEST_CASE("virtual disk: after a failed sync, a write is readable, but no later 
 }
 
 TEST_CASE("virtual disk: from an interruption on, no operation has an effect") {
-  CHECK(survivors([](auto& files) {
-          int calls = 0;
-          files.interrupt(3, [&] { ++calls; });
-          for (const auto* const text : {"one", "two"}) {
-            files.write("a", 0, text);
-            files.sync("a");
-          }
-          CHECK(calls == 1);
-        }) == texts{"one"});
+  const auto found = survivors([](auto& files) {
+    int calls = 0;
+    files.interrupt(3, [&] { ++calls; });
+    for (const auto* const text : {"one", "two"}) {
+      files.write("a", 0, text);
+      files.sync("a");
+    }
+    CHECK(calls == 1);
+  });
+  CHECK(found == texts{"one"});
 }
 
 TEST_CASE("virtual disk: a copy is durable, and does not change with the original") {
